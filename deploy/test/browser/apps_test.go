@@ -66,7 +66,7 @@ const appField = `[data-testid="linear-widgets"] input`
 // asApp waits until the app is in front, with what its field says.
 func asApp(t *testing.T, p *browser.Page, width string) {
 	t.Helper()
-	e2e.Until(t, time.Minute, "an app whose field says "+width, func() bool { return p.Text(fmt.Sprintf(`document.querySelector(%q)?.value ?? ''`, appField)) == width })
+	e2e.Until(t, time.Minute, "an app whose field says "+width, func() bool { return p.Read(fmt.Sprintf(`document.querySelector(%q)?.value ?? ''`, appField)) == width })
 }
 
 // runShortJob pauses the queue until the page has handled the response to Run, because the stock
@@ -76,7 +76,7 @@ func runShortJob(t *testing.T, a *e2e.Agent, p *browser.Page, pressRun func()) {
 	instruct(t, a, "queue", "pause")
 	p.Text(`window.jobAccepted = false, window.app.api.addEventListener("promptQueued", () => { window.jobAccepted = true }), ""`)
 	pressRun()
-	e2e.Until(t, time.Minute, "the page has its job's ID", func() bool { return p.Text(`String(window.jobAccepted)`) == "true" })
+	e2e.Until(t, time.Minute, "the page has its job's ID", func() bool { return p.Read(`String(window.jobAccepted)`) == "true" })
 	instruct(t, a, "queue", "resume")
 }
 
@@ -88,6 +88,6 @@ func runApp(t *testing.T, a *e2e.Agent, p *browser.Page, width int) {
 	asApp(t, p, fmt.Sprint(width))
 	runShortJob(t, a, p, func() { p.ClickOn(`[data-testid="linear-run-button"] button:last-of-type`, 1) })
 	e2e.Until(t, time.Minute, "the app's result", func() bool {
-		return p.Text(fmt.Sprintf(`String([...document.querySelectorAll('[data-testid="linear-center-panel"] img')].some(i => i.naturalWidth === %d && i.src.includes('view')))`, width)) == "true"
+		return p.Read(fmt.Sprintf(`String([...document.querySelectorAll('[data-testid="linear-center-panel"] img')].some(i => i.naturalWidth === %d && i.src.includes('view')))`, width)) == "true"
 	})
 }

@@ -63,7 +63,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 		t.Helper()
 		signIn("user001")
 		e2e.Until(t, time.Minute, "the poster", func() bool {
-			prefixed = p.Text(`document.querySelector('.tile img[src*="poster="]')?.src ?? ""`)
+			prefixed = p.Read(`document.querySelector('.tile img[src*="poster="]')?.src ?? ""`)
 			return prefixed != ""
 		})
 		root = strings.Replace(prefixed, "/user001/", "/", 1)
@@ -81,7 +81,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	// The player's poster comes from the cache, so it appears while the video is still loading.
 	var poster string
 	e2e.Until(t, time.Minute, "the player", func() bool {
-		poster = p.Text(`(() => {
+		poster = p.Read(`(() => {
 			document.querySelector(".tile button.picture")?.click();
 			const video = document.querySelector(".stage video");
 			if (!video) return "";
@@ -132,18 +132,18 @@ func TestNewestVideoLoadsBeforeItIsOpened(t *testing.T) {
 	allEnded(t, ann)
 	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/film", User: "user001", Password: ann.Pass, FrontendLabel: "prefetch"})
 	e2e.Until(t, time.Minute, "both takes have a poster", func() bool {
-		return p.Text(`String(document.querySelectorAll('.tile img[src*="poster="]').length)`) == "2"
+		return p.Read(`String(document.querySelectorAll('.tile img[src*="poster="]').length)`) == "2"
 	})
 	p.Reload() // forgets the first frames that may have stood in for late posters
 	const downloads = `[...new Set(performance.getEntriesByType("resource").filter((r) => r.initiatorType === "video" && r.name.includes("play=1")).map((r) => r.name))].join(" ")`
 	var early string
 	e2e.Until(t, time.Minute, "a video has loaded", func() bool {
-		early = p.Text(downloads)
+		early = p.Read(downloads)
 		return early != ""
 	})
 	p.Text(`document.querySelector(".tile button.picture").click(), ""`) // no pointer, which would start a download itself
 	e2e.Until(t, time.Minute, "the video plays", func() bool {
-		return p.Text(`String(document.querySelector(".stage video")?.readyState >= 2)`) == "true"
+		return p.Read(`String(document.querySelector(".stage video")?.readyState >= 2)`) == "true"
 	})
 	if played := p.Text(`document.querySelector(".stage video").src`); early != played {
 		t.Errorf("the page downloaded %s, want only %s", early, played)

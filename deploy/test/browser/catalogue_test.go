@@ -58,7 +58,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	board.WaitText("Added LTX-2")
 
 	e2e.Until(t, 2*time.Minute, "the new template's models are listed", func() bool {
-		return board.Text(`import("./js/feed.js").then((feed) => feed.get("api/models")).then(([, all]) => String(all.models?.filter((m) => m.templates && /ltx|gemma/.test(m.name) && !/camera/.test(m.name)).length))`) == "3"
+		return board.Read(`import("./js/feed.js").then((feed) => feed.get("api/models")).then(([, all]) => String(all.models?.filter((m) => m.templates && /ltx|gemma/.test(m.name) && !/camera/.test(m.name)).length))`) == "3"
 	})
 	chooseFrom(board, "Add a template", "Browse official templates")
 	wait(board, `section[aria-label="Suggested"]`)

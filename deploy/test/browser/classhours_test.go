@@ -47,7 +47,7 @@ func (s *courseSetup) planClassThatIsWindingDown(t *testing.T) {
 func (s *courseSetup) extendAndEndClass(t *testing.T) {
 	board := s.board
 	e2e.Until(t, classTimeout, "the class has its GPU, and is winding down", func() bool {
-		return board.Text(`String(/^Wind down/.test(document.querySelector("#bar h1")?.textContent) && Boolean(document.querySelector(".gpus .gpu")))`) == "true"
+		return board.Read(`String(/^Wind down/.test(document.querySelector("#bar h1")?.textContent) && Boolean(document.querySelector(".gpus .gpu")))`) == "true"
 	})
 	board.When(`document.querySelector("#bar [data-way-out]").innerText === "Extend"`)
 	s.show(t, board, "class-winding-down")

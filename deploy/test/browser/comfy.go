@@ -367,6 +367,12 @@ func (p *Page) Text(expression string) string {
 	return evaluate[string](p, "evaluate", expression)
 }
 
+// Read is Text for an expression without side effects. It is evaluated again if the page navigates meanwhile.
+func (p *Page) Read(expression string) string {
+	p.t.Helper()
+	return look[string](p, "read", expression)
+}
+
 // Screenshot writes what the tab shows as a PNG.
 func (p *Page) Screenshot(path string) {
 	p.t.Helper()

@@ -48,7 +48,7 @@ EmptyImage: Color / A 1056816 / B 4214880
 SaveImage: Images / A From SketchSlow / B From ImageInvert
 ImageInvert (only in B) / A none / B Image: From SketchSlow`
 	const rows = `[...document.querySelectorAll(".player aside section")].map((s) => [...s.children].map((e) => e.textContent).join(" / ")).join("\n")`
-	e2e.Until(t, time.Minute, "both images have loaded", func() bool { return !strings.Contains(p.Text(rows), "Size") })
+	e2e.Until(t, time.Minute, "both images have loaded", func() bool { return !strings.Contains(p.Read(rows), "Size") })
 	if got := p.Text(rows); got != want {
 		t.Errorf("Compare shows\n%s\nwant\n%s", got, want)
 	}

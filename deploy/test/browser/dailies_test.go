@@ -149,12 +149,12 @@ func TestWhatBrowsersCannotShowHasAProxy(t *testing.T) {
 	p := deskPage(t, a, "film")
 	p.WaitText("Corrupt")
 	e2e.Until(t, time.Minute, "three posters", func() bool {
-		return p.Text(`String(document.querySelectorAll('.tile img[src*="poster="]').length)`) == "3"
+		return p.Read(`String(document.querySelectorAll('.tile img[src*="poster="]').length)`) == "3"
 	})
 	clickInView(p, `.tile .picture[title$=".exr"]`)
-	e2e.Until(t, time.Minute, "the EXR is shown", func() bool { return p.Text(`String(document.querySelector(".medium img")?.naturalWidth)`) == "96" })
+	e2e.Until(t, time.Minute, "the EXR is shown", func() bool { return p.Read(`String(document.querySelector(".medium img")?.naturalWidth)`) == "96" })
 	p.Type(kb.Escape)
-	e2e.Until(t, time.Minute, "the player has closed", func() bool { return p.Text(`String(!document.querySelector(".player"))`) == "true" })
+	e2e.Until(t, time.Minute, "the player has closed", func() bool { return p.Read(`String(!document.querySelector(".player"))`) == "true" })
 	clickInView(p, `.tile .picture[title$=".mov"]`)
 	p.ClickOn(".player summary", 1)
 	for _, words := range []string{"8-bit proxy", "ProRes", "frame 1 of 48"} {
@@ -162,7 +162,7 @@ func TestWhatBrowsersCannotShowHasAProxy(t *testing.T) {
 	}
 	for n := 1; n <= 14; n++ {
 		p.Type(kb.ArrowRight)
-		e2e.Until(t, time.Minute, fmt.Sprint("frame ", n), func() bool { return p.Text(shownFrame) == fmt.Sprint(n) })
+		e2e.Until(t, time.Minute, fmt.Sprint("frame ", n), func() bool { return p.Read(shownFrame) == fmt.Sprint(n) })
 	}
 	look(t, p, "takes-proxy")
 }

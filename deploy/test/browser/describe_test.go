@@ -50,7 +50,7 @@ func TestProjectorShowsAnAnimationToItsEnd(t *testing.T) {
 	address := projectorLink(t, &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}, []string{share})
 	p := browser.Open(t, browser.Options{URL: address, FrontendLabel: "projector"})
 	e2e.Until(t, 2*time.Minute, "the description arrives", func() bool {
-		return p.Text(`String(performance.getEntriesByType("resource").some((r) => r.name.includes("info=1")))`) == "true"
+		return p.Read(`String(performance.getEntriesByType("resource").some((r) => r.name.includes("info=1")))`) == "true"
 	})
 	p.Text(recordLongTimers)
 	p.ClickOn("[name=titles]", 1)
@@ -86,7 +86,7 @@ func TestPlayerShowsTheKnownColour(t *testing.T) {
 		clickInView(p, `.tile .picture[title*="`+name+`"]`)
 		shown := ""
 		e2e.Until(t, 2*time.Minute, name+" is shown", func() bool {
-			shown = p.Text(shownColour)
+			shown = p.Read(shownColour)
 			return shown != ""
 		})
 		var r, g, b int
@@ -95,7 +95,7 @@ func TestPlayerShowsTheKnownColour(t *testing.T) {
 		}
 		t.Log(name, shown)
 		p.Type(kb.Escape)
-		e2e.Until(t, 2*time.Minute, "the player closes", func() bool { return p.Text(`String(document.querySelector(".player"))`) == "null" })
+		e2e.Until(t, 2*time.Minute, "the player closes", func() bool { return p.Read(`String(document.querySelector(".player"))`) == "null" })
 	}
 }
 

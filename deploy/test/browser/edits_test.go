@@ -89,7 +89,7 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 	}
 	save := func() {
 		pressMatching(desk, "^Save$")
-		e2e.Until(t, time.Minute, "the dialog has closed", func() bool { return desk.Text(`String(document.querySelector("dialog [data-yes]"))`) == "null" })
+		e2e.Until(t, time.Minute, "the dialog has closed", func() bool { return desk.Read(`String(document.querySelector("dialog [data-yes]"))`) == "null" })
 	}
 	save()
 	if after := shares(); after != before {

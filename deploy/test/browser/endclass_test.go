@@ -92,7 +92,7 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 			wait(film, ".render-choices")
 			keep(film, "render-after-class")
 			defer closeDialog(t, film)
-			return film.Text(mainButton) == want
+			return film.Read(mainButton) == want
 		})
 	}
 	wantMainButton("Render tonight")

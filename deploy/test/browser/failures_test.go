@@ -39,7 +39,7 @@ func TestFailedJobStaysOnTheFilmPage(t *testing.T) {
 	rows := func(want string) {
 		t.Helper()
 		e2e.Until(t, time.Minute, want+" failures are shown", func() bool {
-			return p.Text(`String(document.querySelectorAll("[data-job=failed]").length)`) == want
+			return p.Read(`String(document.querySelectorAll("[data-job=failed]").length)`) == want
 		})
 	}
 	press(p, "Dismiss Harbour wide")

@@ -68,12 +68,12 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 	steer("class", "say", "Bring one take that you like.")
 	inboxShows(t, p, "Bring one take that you like.", "Paused")
 	e2e.Until(t, time.Minute, "a job that cannot start is not called next", func() bool {
-		return strings.HasPrefix(p.Text(`document.querySelector("[data-job=waiting] .note b")?.textContent ?? ""`), "Waiting")
+		return strings.HasPrefix(p.Read(`document.querySelector("[data-job=waiting] .note b")?.textContent ?? ""`), "Waiting")
 	})
 	see("paused")
 	p.Click("^OK$")
 	inboxShows(t, p, "Paused by the instructor. Lunch until 13:00.")
-	e2e.Until(t, time.Minute, "it is read", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Bring one take") })
+	e2e.Until(t, time.Minute, "it is read", func() bool { return !strings.Contains(p.Read(`document.body.innerText`), "Bring one take") })
 	steer("queue", "resume")
 
 	for _, mode := range [][]string{{"demo"}, {"sprint", "3"}, {"wind-down", "23:59"}} {

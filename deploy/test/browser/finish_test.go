@@ -93,7 +93,7 @@ func renderCut(t *testing.T, p *browser.Page, c *e2e.Client) string {
 	var render struct{ Take, Error string }
 	e2e.Until(t, 2*time.Minute, "the render", func() bool {
 		c.JSON(t, "GET", "/workshop/cut/render", nil, &render)
-		if shown := p.Text(`document.querySelector("#toasts > [data-tone=bad]")?.textContent ?? ""`); shown != "" {
+		if shown := p.Read(`document.querySelector("#toasts > [data-tone=bad]")?.textContent ?? ""`); shown != "" {
 			t.Errorf("the page shows an error: %s", shown)
 		}
 		return render.Take != "" || render.Error != ""

@@ -105,7 +105,7 @@ func handedOut(t *testing.T, version string) {
 	}
 	keep(p, "handout-run-"+version)
 	p.ClickTab("first_picture")
-	e2e.Until(t, time.Minute, "what was not saved is as it was", func() bool { return p.Text(place) == moved && p.ActiveWorkflow().Modified })
+	e2e.Until(t, time.Minute, "what was not saved is as it was", func() bool { return p.Read(place) == moved && p.ActiveWorkflow().Modified })
 	judge(t, p, version)
 	fmt.Printf("handout frontend=%s seen_ms=%d\n", version, seen.Milliseconds())
 }

@@ -105,7 +105,7 @@ func TestLeftOpenPageIsNotTheInstructor(t *testing.T) {
 		p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
 		p.WaitText("Resume")
 		rounds := hostile.Text(`String(window.rounds)`)
-		e2e.Until(t, 60*time.Second, "the script has tried again", func() bool { return hostile.Text(`String(window.rounds)`) != rounds })
+		e2e.Until(t, 60*time.Second, "the script has tried again", func() bool { return hostile.Read(`String(window.rounds)`) != rounds })
 		press(p, "Resume")
 		p.WaitText("Class resumed.")
 		proof := p.Text(`history.state.proof`)

@@ -23,7 +23,7 @@ func inboxShows(t *testing.T, p *browser.Page, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		e2e.Until(t, 2*time.Minute, "the inbox shows "+text, func() bool {
-			return strings.Contains(p.Text(`(document.querySelector(".inbox-line")?.innerText ?? "").replace(/\s+/g, " ")`), text)
+			return strings.Contains(p.Read(`(document.querySelector(".inbox-line")?.innerText ?? "").replace(/\s+/g, " ")`), text)
 		})
 	}
 }
@@ -217,7 +217,7 @@ func TestInboxInComfyUICoversNothingOfAnApp(t *testing.T) {
 			font := style("#workshop .bar button", "fontFamily")
 			p.Click("^Mark all as read$")
 			waitRead(t, a.Client("user001"), 3)
-			e2e.Until(t, 2*time.Minute, "nothing is unread", func() bool { return p.Text(`document.querySelector(".inbox-count").textContent`) == "" })
+			e2e.Until(t, 2*time.Minute, "nothing is unread", func() bool { return p.Read(`document.querySelector(".inbox-count").textContent`) == "" })
 			p.Goto(a.URL + "/user001/workshop/film")
 			inboxShows(t, p, "Paused by the instructor.")
 			if unread := p.Text(`document.querySelector(".inbox-count").textContent`); unread != "" {

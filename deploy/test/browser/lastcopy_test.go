@@ -33,7 +33,7 @@ func TestRemovingAServerAsksAboutItsOnlyCopies(t *testing.T) {
 	showPage(p, "machines")
 	e2e.Until(t, 2*time.Minute, "annex can be removed", func() bool {
 		press(p, "Actions for annex")
-		return strings.Contains(p.Text(`document.body.innerText`), "Remove permanently")
+		return strings.Contains(p.Read(`document.body.innerText`), "Remove permanently")
 	})
 	press(p, "Remove permanently")
 	p.WaitText("annex may have the only copy of 1 file")

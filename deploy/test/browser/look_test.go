@@ -18,7 +18,7 @@ func TestTheInstructorLooks(t *testing.T) {
 	a := start(t, usual)
 	ann, desk := a.Client("user001"), &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
 	theirs := visit(t, a, "user001", "prefix", usual, nil)
-	e2e.Until(t, 2*time.Minute, "her first workflow", func() bool { return theirs.Text(`location.search`) == "" && len(theirs.Nodes()) > 0 })
+	e2e.Until(t, 2*time.Minute, "her first workflow", func() bool { return theirs.Read(`location.search`) == "" && len(theirs.Nodes()) > 0 })
 	rename := func(title string) {
 		theirs.Text(`(app.rootGraph ?? app.graph).nodes[0].title = "` + title + `"`)
 		theirs.QueueByButton()

@@ -127,7 +127,7 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	a.Client("user002").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(7, 16, 0, 2)}, nil)
 	allEnded(t, a.Client("user002"))
 	e2e.Until(t, time.Minute, "the feed, which reuses a view for a fraction of a second, has the job", func() bool {
-		return p.Text(`import(new URL("store.js", document.querySelector("script[type=module][src]").src)).then(({ view }) => String(view.recent.some((job) => job.user === "user002")))`) == "true"
+		return p.Read(`import(new URL("store.js", document.querySelector("script[type=module][src]").src)).then(({ view }) => String(view.recent.some((job) => job.user === "user002")))`) == "true"
 	})
 	p.Text(`history.replaceState(history.state, "", location.pathname + location.search), ""`)
 	p.Reload()

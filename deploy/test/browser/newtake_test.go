@@ -64,7 +64,7 @@ func becomes(t *testing.T, p *browser.Page, expression, want string) {
 		}
 	}()
 	e2e.Until(t, 2*time.Minute, expression+" is "+want, func() bool {
-		got = p.Text("String(" + expression + ")")
+		got = p.Read("String(" + expression + ")")
 		return got == want
 	})
 }

@@ -108,7 +108,7 @@ func TestSignInAndHelpOnEachScreen(t *testing.T) {
 		}
 		guessing.Wait()
 		try("user001", "the last guess")
-		return strings.Contains(p.Text(`document.body.innerText`), "Too many incorrect passwords")
+		return strings.Contains(p.Read(`document.body.innerText`), "Too many incorrect passwords")
 	})
 	see("too-many")
 	p.Goto(a.URL + "/login?link=old")

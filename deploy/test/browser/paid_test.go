@@ -29,7 +29,7 @@ func TestReservingAWorkerForPaidServices(t *testing.T) {
 	choose := func(worker, item string) {
 		e2e.Until(t, 2*time.Minute, "the menu offers "+item, func() bool {
 			press(p, "Actions for "+worker)
-			return strings.Contains(p.Text(`document.body.innerText`), item)
+			return strings.Contains(p.Read(`document.body.innerText`), item)
 		})
 		press(p, item)
 	}

@@ -69,7 +69,7 @@ func TestRealDeskPromptsEqualThePage(t *testing.T) {
 	t.Run("every setting in ComfyUI's own frontend", func(t *testing.T) {
 		p := browser.Open(t, browser.Options{URL: comfyUI.Base, FrontendLabel: "ComfyUI's own", ReducedMotion: true})
 		e2e.Until(t, 5*time.Minute, "the page has opened a workflow", func() bool {
-			return p.Text(`String(!!window.app?.extensionManager?.workflow?.activeWorkflow)`) == "true"
+			return p.Read(`String(!!window.app?.extensionManager?.workflow?.activeWorkflow)`) == "true"
 		})
 		p.WaitQuiet()
 		compareTemplates(t, p, info, all, required, func(name string) (filmJob, error) { return convertWithAllChanged(t, all[name], info) })

@@ -89,11 +89,11 @@ func checkServedForm(t *testing.T, p *browser.Page, version, name string, raw []
 	const toggle = `window.app.extensionManager.command.execute("Comfy.ToggleLinear").then(() => "")`
 	p.Text(toggle)
 	e2e.Until(t, 2*time.Minute, fmt.Sprintf("App Mode shows %q for %s", labels, name), func() bool {
-		shown := p.Text(`[...document.querySelectorAll('[data-testid="builder-widget-label"]')].map((label) => label.textContent.trim()).join()`)
+		shown := p.Read(`[...document.querySelectorAll('[data-testid="builder-widget-label"]')].map((label) => label.textContent.trim()).join()`)
 		return strings.EqualFold(shown, strings.Join(labels, ",")) // a dynamic list's widgets keep their names, such as "width"
 	})
 	e2e.Until(t, 2*time.Minute, "every field of "+name+" has its control", func() bool {
-		return p.Text(`String([...document.querySelectorAll("[data-testid=app-mode-widget-item]")].every((item) => item.querySelector("input, textarea, [data-slot=drop-zone-indicator]")))`) == "true"
+		return p.Read(`String([...document.querySelectorAll("[data-testid=app-mode-widget-item]")].every((item) => item.querySelector("input, textarea, [data-slot=drop-zone-indicator]")))`) == "true"
 	})
 	p.Text(`String([...document.querySelectorAll("button")].find((b) => b.innerText === "Skip")?.click())`) // the frontend's tour
 	keep(p, "form-"+name+"-"+version)

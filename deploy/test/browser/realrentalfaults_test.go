@@ -223,7 +223,7 @@ func (c *faultyClass) watch(t *testing.T, n int, done func(pageSample) bool) {
 	var notified, failed, resolved bool
 	e2e.Until(t, 3*classTimeout, "another machine has taken over from "+faulty, func() bool {
 		var p pageSample
-		if err := json.Unmarshal([]byte(c.board.Text(samplePage)), &p); err != nil {
+		if err := json.Unmarshal([]byte(c.board.Read(samplePage)), &p); err != nil {
 			t.Fatal(err)
 		}
 		samples++

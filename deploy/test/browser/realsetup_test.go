@@ -123,7 +123,7 @@ func (s *pageSetup) rehearseTemplates(t *testing.T, board *browser.Page) {
 	board.Text(`location.hash = "templates"`)
 	for _, name := range []string{distilledTemplate, officialTemplate} {
 		row := `document.querySelector("[data-key=` + name + `]")?.textContent`
-		e2e.Until(t, 3*classTimeout, name+" has been rehearsed", func() bool { return board.Text(`String(/rehearsal/.test(`+row+`))`) == "true" })
+		e2e.Until(t, 3*classTimeout, name+" has been rehearsed", func() bool { return board.Read(`String(/rehearsal/.test(`+row+`))`) == "true" })
 		if text := board.Text(row); !strings.Contains(text, "Passed its rehearsal") {
 			t.Fatal(text)
 		}

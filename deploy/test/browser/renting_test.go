@@ -37,7 +37,7 @@ func confirm(t *testing.T, p *browser.Page) {
 
 func waitForNoDialog(t *testing.T, p *browser.Page) {
 	t.Helper()
-	e2e.Until(t, time.Minute, "the dialog has closed", func() bool { return p.Text(`String(document.querySelector("dialog"))`) == "null" })
+	e2e.Until(t, time.Minute, "the dialog has closed", func() bool { return p.Read(`String(document.querySelector("dialog"))`) == "null" })
 }
 
 func closeDialog(t *testing.T, p *browser.Page) {
@@ -143,7 +143,7 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	board.WaitText("Standing by")
 	showAttention(board)
 	e2e.Until(t, time.Minute, "the page doesn't warn about the deleted machine, or about having no GPU", func() bool {
-		text := board.Text("document.body.innerText")
+		text := board.Read("document.body.innerText")
 		return !strings.Contains(text, "responding") && !strings.Contains(text, "GPUs are connected")
 	})
 	look(t, board, "renting-deleted")
@@ -162,7 +162,7 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	unfoldAll(board)
 	for _, line := range []string{"GPU 1", "forgotten", "models"} {
 		e2e.Until(t, time.Minute, "the cost breakdown lists "+line, func() bool {
-			return strings.Contains(board.Text(`[...document.querySelectorAll("details table")].map((e) => e.textContent).join()`), line)
+			return strings.Contains(board.Read(`[...document.querySelectorAll("details table")].map((e) => e.textContent).join()`), line)
 		})
 	}
 	board.Screen(1440, 2200, false)

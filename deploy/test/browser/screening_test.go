@@ -75,7 +75,7 @@ func TestProjector(t *testing.T) {
 	p := browser.Open(t, browser.Options{URL: address, FrontendLabel: "projector"})
 	becomes := func(what, expression string) {
 		t.Helper()
-		e2e.Until(t, time.Minute, what, func() bool { return p.Text("String(Boolean("+expression+"))") == "true" })
+		e2e.Until(t, time.Minute, what, func() bool { return p.Read("String(Boolean("+expression+"))") == "true" })
 	}
 	p.WaitText("3 takes")
 	p.Text(`localStorage["workshop.muted"] = "true"`)

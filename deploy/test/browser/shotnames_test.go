@@ -81,7 +81,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 				p := browser.Open(t, browser.Options{URL: look.URL, FrontendLabel: "look", ReducedMotion: true})
 				p.WaitAppReady()
 				e2e.Until(t, time.Minute, "the nodes are on screen", func() bool {
-					return p.Text(`String(app.canvas.visible_nodes.length)`) == "3"
+					return p.Read(`String(app.canvas.visible_nodes.length)`) == "3"
 				})
 				keep(p, "shots-look-"+version)
 			})

@@ -181,7 +181,7 @@ func TestSecondPersonInOneBrowser(t *testing.T) {
 		p.CloseDialogs()
 		p.LoadGraph(strings.ReplaceAll(coreGraph(4), "tour", "canary-of-user001"))
 		e2e.Until(t, 2*time.Minute, "the frontend keeps a draft in the browser", func() bool {
-			return strings.Contains(p.Text(kept), "canary-of-user001")
+			return strings.Contains(p.Read(kept), "canary-of-user001")
 		})
 	})
 	t.Run("second", func(t *testing.T) {

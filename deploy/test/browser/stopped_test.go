@@ -14,7 +14,7 @@ import (
 
 func waitForBanner(t *testing.T, p *browser.Page, want string) {
 	t.Helper()
-	e2e.Until(t, time.Minute, "the banner says "+want, func() bool { return p.Text(`document.querySelector("#bar h1").textContent`) == want })
+	e2e.Until(t, time.Minute, "the banner says "+want, func() bool { return p.Read(`document.querySelector("#bar h1").textContent`) == want })
 }
 
 // A budget in Australian dollars for a machine that is billed in euros: from entering it, through
@@ -41,7 +41,7 @@ func TestABudgetInAnotherCurrencyStopsTheClass(t *testing.T) {
 	waitForBanner(t, board, "Stopped: budget spent")
 	board.ClickOn(`a[href="#class"]`, 1)
 	e2e.Until(t, time.Minute, "the GPU reads as stopped", func() bool {
-		return strings.Contains(board.Text(`document.querySelector("li.gpu")?.textContent ?? ""`), "Paused: budget spent")
+		return strings.Contains(board.Read(`document.querySelector("li.gpu")?.textContent ?? ""`), "Paused: budget spent")
 	})
 	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 8, "late")}, nil)
 	board.WaitText("1 job waiting")

@@ -117,7 +117,7 @@ func (c *fullClass) openStorage() *browser.Page {
 // runsAgain waits for the banner, and has a job finish.
 func (c *fullClass) runsAgain(board *browser.Page) {
 	c.t.Helper()
-	e2e.Until(c.t, 3*time.Minute, "the class is running", func() bool { return board.Text(`document.querySelector("#bar h1").textContent`) == "Running" })
+	e2e.Until(c.t, 3*time.Minute, "the class is running", func() bool { return board.Read(`document.querySelector("#bar h1").textContent`) == "Running" })
 	e2e.Until(c.t, 2*time.Minute, "a job is accepted", func() bool { code, _ := c.submit(); return code == 200 })
 	e2e.Until(c.t, 2*time.Minute, "the job's result can be downloaded", func() bool {
 		code, _, picture, err := c.Client("user002").Do("GET", "/view?filename=after_00001_.png&type=output", nil)
@@ -177,7 +177,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		}
 		showPage(board, "activity")
 		e2e.Until(t, time.Minute, "the activity log has it", func() bool {
-			return strings.Contains(board.Text(`document.body.textContent`), "freed disk space, ending Undo for deleted takes (1 in total)")
+			return strings.Contains(board.Read(`document.body.textContent`), "freed disk space, ending Undo for deleted takes (1 in total)")
 		})
 
 		c.fillTo(72) // the warning leads to the page too

@@ -171,7 +171,7 @@ func TestTakes(t *testing.T) {
 	p.WaitText("1 of 5 takes")
 	clickInView(p, ".tile button.picture")
 	e2e.Until(t, time.Minute, "the note is there", func() bool {
-		return p.Text(`document.querySelector(".player textarea")?.value ?? ""`) == "This one: hold it longer"
+		return p.Read(`document.querySelector(".player textarea")?.value ?? ""`) == "This one: hold it longer"
 	})
 	escapePlayer(p)
 	p.Click("^Videos$")
@@ -180,7 +180,7 @@ func TestTakes(t *testing.T) {
 	p.WaitText("frame 1 of 48")
 	for n := 1; n <= 30; n++ {
 		p.Type(kb.ArrowRight)
-		e2e.Until(t, time.Minute, fmt.Sprint("frame ", n), func() bool { return p.Text(shownFrame) == fmt.Sprint(n) })
+		e2e.Until(t, time.Minute, fmt.Sprint("frame ", n), func() bool { return p.Read(shownFrame) == fmt.Sprint(n) })
 		if said := p.Text(`document.querySelector(".time").textContent`); !strings.HasSuffix(said, fmt.Sprintf("frame %d of 48", n+1)) {
 			t.Fatalf("frame %d is called %q", n, said)
 		}
@@ -194,9 +194,9 @@ func TestTakes(t *testing.T) {
 		t.Errorf("after M, J, J and K, muted, remembered and speed are %q", got)
 	}
 	p.Type("f")
-	e2e.Until(t, time.Minute, "full screen", func() bool { return p.Text(`document.fullscreenElement?.className ?? ""`) == "viewer" })
+	e2e.Until(t, time.Minute, "full screen", func() bool { return p.Read(`document.fullscreenElement?.className ?? ""`) == "viewer" })
 	p.Type("f")
-	e2e.Until(t, time.Minute, "the end of full screen", func() bool { return p.Text(`String(document.fullscreenElement)`) == "null" })
+	e2e.Until(t, time.Minute, "the end of full screen", func() bool { return p.Read(`String(document.fullscreenElement)`) == "null" })
 	escapePlayer(p)
 	for i, width := range []int64{390, 1280, 390} {
 		p.Screen(width, 844, i > 0)

@@ -51,7 +51,7 @@ func TestEditedFormOpensInAppMode(t *testing.T) {
 		.map((item) => item.querySelector("[data-testid=builder-widget-label]").textContent.trim() + "=" + item.querySelector("input")?.value).join()`
 	shown := ""
 	e2e.Until(t, 2*time.Minute, "App Mode shows "+want, func() bool {
-		if now := p.Text(fields); now != shown {
+		if now := p.Read(fields); now != shown {
 			shown = now
 			t.Log("App Mode shows", shown)
 		}

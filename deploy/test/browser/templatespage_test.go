@@ -46,7 +46,7 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 	board.WaitText("built-in examples disappear")
 	until := func(what, condition string) {
 		t.Helper()
-		e2e.Until(t, 2*time.Minute, what, func() bool { return board.Text("String("+condition+")") == "true" })
+		e2e.Until(t, 2*time.Minute, what, func() bool { return board.Read("String("+condition+")") == "true" })
 	}
 	listed := func(want string) {
 		t.Helper()

@@ -44,7 +44,7 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 			p.QueueByButton()
 			p.WaitText("1 more waiting.")
 			e2e.Until(t, time.Minute, "the page says the time that is expected", func() bool {
-				said := lineOfJob.FindStringSubmatch(p.Text(`document.body.innerText`))
+				said := lineOfJob.FindStringSubmatch(p.Read(`document.body.innerText`))
 				begins := time.Now().Add(time.Duration(listed(t, mine)[0].Wait) * time.Second)
 				return said != nil && (said[1] == begins.Format("15:04") || said[1] == begins.Add(-15*time.Second).Format("15:04"))
 			})
@@ -52,7 +52,7 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 			p.When(`((text) => text.scrollHeight <= text.clientHeight)(document.querySelector("#inbox .inbox-text"))`)
 
 			other.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
-			e2e.Until(t, time.Minute, "nothing waits", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Unsaved workflow: position") })
+			e2e.Until(t, time.Minute, "nothing waits", func() bool { return !strings.Contains(p.Read(`document.body.innerText`), "Unsaved workflow: position") })
 			judge(t, p, version)
 			keep(p, "waiting-2-"+version)
 		})
@@ -95,7 +95,7 @@ func TestComfyUIWithAndWithoutOurScripts(t *testing.T) {
 			p.WaitAppReady()
 			p.WaitText("Unsaved Workflow take")
 			e2e.Until(t, time.Minute, "the take's nodes are there", func() bool {
-				return p.Text(`String(app.graph.nodes.some((n) => n.type === "SketchSlow"))`) == "true"
+				return p.Read(`String(app.graph.nodes.some((n) => n.type === "SketchSlow"))`) == "true"
 			})
 
 			p.Block("*://*:*/*/extensions/workshop*/waiting.js")

@@ -26,7 +26,7 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	p.WaitText("The queue is empty")
 	becomes := func(what, expression string) {
 		t.Helper()
-		e2e.Until(t, time.Minute, what, func() bool { return p.Text("String(Boolean("+expression+"))") == "true" })
+		e2e.Until(t, time.Minute, what, func() bool { return p.Read("String(Boolean("+expression+"))") == "true" })
 	}
 	p.ClickOn("#tile-user001", 1) // results appear in a panel that is already open
 	var accepted struct{}
@@ -95,7 +95,7 @@ func TestStageIsShownForAJobWithoutPreviews(t *testing.T) {
 	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(7, 16, 600, 600), "extra_data": map[string]any{"preview_method": "none"}}, &accepted)
 	wait(p, "#tile-user001 .progress[aria-valuenow]")
 	e2e.Until(t, time.Minute, "the tile names the stage", func() bool {
-		return p.Text(`document.querySelector("#tile-user001 .tile-stage")?.textContent ?? ""`) == "Processing"
+		return p.Read(`document.querySelector("#tile-user001 .tile-stage")?.textContent ?? ""`) == "Processing"
 	})
 	p.Text(`import(new URL("feed.js", document.querySelector("script[src$='/app.js']").src)).then((feed) => feed.post({ user: "" }, "api/link")).then(([error]) => error)`) // as My ComfyUI does, without opening it
 	p.Click("^People")
@@ -194,7 +194,7 @@ func TestNeedsAttentionOffersAButtonForEachFix(t *testing.T) {
 		press(p, link.button)
 		e2e.Until(t, time.Minute, link.button+" shows its target", func() bool {
 			const inView = `((box) => scrollY === 0 && box.top >= 0 && box.bottom <= innerHeight && box.right <= innerWidth)(document.activeElement.getBoundingClientRect())`
-			return p.Text("String(Boolean("+link.target+") && "+inView+")") == "true"
+			return p.Read("String(Boolean("+link.target+") && "+inView+")") == "true"
 		})
 		keep(p, "plan-"+strings.ReplaceAll(link.button, " ", "-"))
 		if p.Text(`String(document.documentElement.scrollHeight > innerHeight)`) != "false" {
