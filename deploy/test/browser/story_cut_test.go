@@ -55,9 +55,14 @@ func (f *filmStory) edit(t *testing.T, p *browser.Page) {
 			t.Fatalf("the cut is %+v, and the shots are %+v", f.cut, f.shots)
 		}
 	}
+	// Clips are counted while they play. At the end, the player may replace a light preview with its unplayed original.
+	p.Text(`window.playedClips = new Set(), (function watch() {
+		if (` + f.hasPlayed("[data-front] video") + `) playedClips.add(document.querySelector("[data-front]"));
+		if (playedClips.size < 3) requestAnimationFrame(watch);
+	})(), ""`)
 	p.Type(kb.Home + " ")
+	becomes(t, p, "playedClips.size", "3")
 	p.When(fmt.Sprintf(`document.querySelector(".stage").dataset.frame === "%d"`, f.cut[2].Start+f.cut[2].Length-1))
-	f.waitForPlayback(t, p, "[data-front] video")
 	f.show(t, p, "cut")
 }
 

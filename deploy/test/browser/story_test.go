@@ -115,14 +115,19 @@ func (c *story) takes(t *testing.T) []classTake {
 // waitForPlayback waits until the video at a selector has played, with its audio.
 func (c *story) waitForPlayback(t *testing.T, p *browser.Page, selector string) {
 	t.Helper()
-	waitFor(t, p, selector+" plays", fmt.Sprintf(
-		`((v) => v?.played.length > 0 && v.videoWidth > 0 && !v.muted && (%t || v.webkitAudioDecodedByteCount > 0))(document.querySelector(%q))`, c.silent, selector))
+	waitFor(t, p, selector+" plays", c.hasPlayed(selector))
+}
+
+// hasPlayed returns a JavaScript expression that is true once the video at a selector has played, with its audio.
+func (c *story) hasPlayed(selector string) string {
+	return fmt.Sprintf(
+		`((v) => v?.played.length > 0 && v.videoWidth > 0 && !v.muted && (%t || v.webkitAudioDecodedByteCount > 0))(document.querySelector(%q))`, c.silent, selector)
 }
 
 // waitFor waits until a JavaScript expression is true.
 func waitFor(t *testing.T, p *browser.Page, what, expression string) {
 	t.Helper()
-	e2e.Until(t, classTimeout, what, func() bool { return p.Text("String(Boolean("+expression+"))") == "true" })
+	e2e.Until(t, classTimeout, what, func() bool { return p.Read("String(Boolean("+expression+"))") == "true" })
 }
 
 // readJSON evaluates a JavaScript expression and decodes its value.
