@@ -367,7 +367,7 @@ func (p *Page) Text(expression string) string {
 	return evaluate[string](p, "evaluate", expression)
 }
 
-// Read is Text for an expression without side effects. It is evaluated again if the page navigates meanwhile.
+// Read is Text for an expression that is safe to repeat. It is evaluated again if the page navigates meanwhile.
 func (p *Page) Read(expression string) string {
 	p.t.Helper()
 	return look[string](p, "read", expression)

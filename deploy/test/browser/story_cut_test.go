@@ -57,7 +57,7 @@ func (f *filmStory) edit(t *testing.T, p *browser.Page) {
 	}
 	// Clips are counted while they play. At the end, the player may replace a light preview with its unplayed original.
 	p.Text(`window.playedClips = new Set(), (function watch() {
-		if (` + f.hasPlayed("[data-front] video") + `) playedClips.add(document.querySelector("[data-front]"));
+		if (` + f.hasPlayed("[data-front] video") + `) playedClips.add(document.querySelector("[data-front]").ariaLabel);
 		if (playedClips.size < 3) requestAnimationFrame(watch);
 	})(), ""`)
 	p.Type(kb.Home + " ")
