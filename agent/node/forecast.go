@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -94,15 +95,28 @@ func (s *Node) Turns(u cluster.User) map[jobs.ID]jobs.Turn {
 func (s *Node) Price(id cluster.WorkerID) jobs.Price {
 	for _, h := range s.Reports.List() {
 		if gpus := s.GPUsOf(h); slices.ContainsFunc(gpus, func(w status.Worker) bool { return w.ID == id }) {
-			ledger := s.Core.Machine.Operations().Ledger
-			p := ledger.Last(h.Member.ID).Price
+			table := s.Core.Machine.Operations()
+			p := table.Ledger.Last(h.Member.ID).Price
 			if p.Currency == "" && h.Bill != nil { // it has just come
 				p = h.Bill.Price
 			}
 			if p.Currency == "" && h.Replica {
-				p = ledger.ReplicaPrice()
+				p = table.Ledger.ReplicaPrice()
+			}
+			if p.Currency == "" {
+				p = rentalPrice(table.Renting, h.Member.Name)
 			}
 			return jobs.Price{Hour: p.Hour / int64(len(gpus)), Currency: p.Currency}
+		}
+	}
+	return jobs.Price{}
+}
+
+// rentalPrice returns the price at which a machine was rented, or zero. It is known before the machine is first metered.
+func rentalPrice(renting operations.Renting, machine string) jobs.Price {
+	for _, row := range slices.Backward(renting.Machines) {
+		if row.Stage.Billable() && row.Hosts(machine) {
+			return row.Price
 		}
 	}
 	return jobs.Price{}
