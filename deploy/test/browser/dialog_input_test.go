@@ -33,3 +33,24 @@ func TestAClosedDialogReturnsTheFocusUnlessItWasMoved(t *testing.T) {
 		}
 	}
 }
+
+// A dialog can open under the pointer between the two clicks of a double click.
+func TestADoubleClickDoesNotAnswerTheDialogThatItOpened(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	p := browser.Open(t, browser.Options{URL: show(t, lesson{}, pictures()), FrontendLabel: "double-click"})
+	p.WaitText("Mara Lindqvist")
+	p.Text(`import(new URL("parts/dialog.js", document.querySelector("script[type=module][src]").src)).then(({ dialog }) => {
+		window.answers = 0;
+		window.box = dialog({ title: "Question", yes: "Delete", do: () => void window.answers++ });
+		return "";
+	})`)
+	const state = `(box.open ? "open" : "closed") + " with " + answers + " answers"`
+	p.ClickOn("dialog [data-yes]", 2)
+	p.Text(`box.dispatchEvent(new MouseEvent("mousedown", { detail: 2 })), ""`) // on the backdrop
+	if got := p.Text(state); got != "open with 0 answers" {
+		t.Fatalf("after the second click of a double click, the dialog is %s", got)
+	}
+	p.ClickOn("dialog [data-yes]", 1)
+	becomes(t, p, state, "closed with 1 answers")
+}
