@@ -302,7 +302,7 @@ func TestExportForEditingMentionsDrafts(t *testing.T) {
 		t.Errorf("a cut of one full render has %s", check)
 	}
 	f.use(f.chosen[0], 0)
-	if check := f.get(ann, editingZIP+"?check=1").want(t, 200).body; !strings.Contains(check, "Your cut has drafts.") {
+	if check := f.get(ann, editingZIP+"?check=1").want(t, 200).body; !strings.Contains(check, `"has_drafts":true`) {
 		t.Errorf("a cut of one draft has %s", check)
 	}
 }

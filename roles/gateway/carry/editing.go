@@ -28,6 +28,7 @@ var errEmptyCut = cluster.Errorf(cluster.NotFound, "Your cut has no clips yet. S
 // Editing is GET /workshop/cut/export.zip: the cut's media, timelines and sources. With notes=1 the
 // timelines include private notes and comments. It takes check=1 as Home does, and then lists the
 // clips whose metadata can't be removed, the gaps, what the EDL lacks, and notes on footage.
+// It also reports whether the cut has drafts.
 //
 // The ZIP has the layout of an OpenTimelineIO bundle, so it can be renamed to .otioz.
 func (k *Carrier) Editing(c *web.Call) {
@@ -78,9 +79,7 @@ func (k *Carrier) Editing(c *web.Call) {
 				}
 			}
 		}
-		if slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Draft }) {
-			d.notes = append(d.notes, "Your cut has drafts. For full quality, select Render in full before you export.")
-		}
+		d.hasDrafts = slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Draft })
 		if slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Fill }) {
 			d.notes = append(d.notes, fillNote)
 		}

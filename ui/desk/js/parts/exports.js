@@ -68,6 +68,9 @@ export const gapWarning = (names) =>
 export const updateWarning = (n) =>
   `Your cut is missing ${count(n, "update")} from Film. To include ${n > 1 ? "them" : "it"}, select Update cut on the Cut page first.`;
 
+const draftWarning =
+  "Your cut has drafts, which have a lower resolution. Render them in full, or choose their full renders in the player, before you export.";
+
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
@@ -75,14 +78,16 @@ export function exportForEditing() {
     warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
   const edl = el("p.quiet", { hidden: true }),
     footage = el("div.stack", { hidden: true });
-  /** @type {(answer: {uncleaned?: string[], gaps?: string[], missing?: string[], not_in_edl?: string[], notes?: string[], updates?: object[]}) => string} Shows the gaps, and which clips keep their metadata. */
-  const warn = ({ uncleaned = [], gaps = [], missing = [], not_in_edl: notInEDL = [], notes: footageNotes = [], updates = [] }) => {
+  /** @type {(answer: {uncleaned?: string[], gaps?: string[], missing?: string[], not_in_edl?: string[], notes?: string[], updates?: object[], has_drafts?: boolean}) => string} Shows the gaps, and which clips keep their metadata. */
+  const warn = (answer) => {
+    const { uncleaned = [], gaps = [], missing = [], not_in_edl: notInEDL = [], notes: footageNotes = [], updates = [] } = answer;
     footage.hidden = !footageNotes.length;
     footage.replaceChildren(...footageNotes.map((note) => el("p.quiet", note)));
     edl.hidden = !notInEDL.length;
     edl.textContent = `The EDL can't carry ${new Intl.ListFormat("en").format(notInEDL)}. Import content.otio to keep them, and set any soundtrack level in your editor.`;
     words.textContent = [
       updates.length && updateWarning(updates.length),
+      answer.has_drafts && draftWarning,
       gaps.length && gapWarning(gaps),
       missing.length && missingWarning(missing),
       uncleaned.length &&
