@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -131,7 +132,11 @@ func (c *realClass) findSlowTemplates(t *testing.T, board *browser.Page) {
 // runFasterVersions adds the distilled copies that the Klein templates offer, and rehearses them.
 func (c *realClass) runFasterVersions(t *testing.T, board *browser.Page) {
 	showPage(board, "templates")
-	for _, name := range []string{"flux2_klein_4b_text_to_image", "flux2_klein_9b_text_to_image"} {
+	names := []string{"flux2_klein_4b_text_to_image"}
+	if os.Getenv("COMFYUME_TEMPLATES") != "" { // The official 9B template has no distilled branch.
+		names = append(names, "flux2_klein_9b_text_to_image")
+	}
+	for _, name := range names {
 		press(board, "Add the faster version: "+templates.DefaultTitle(name))
 		confirmTemplate(t, board)
 		faster := func() status.Template {
