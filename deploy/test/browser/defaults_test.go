@@ -237,7 +237,7 @@ func TestRenderCutOffersTheShotsThatHaveNoStar(t *testing.T) {
 	p.Click("^Render cut$")
 	p.WaitText("Your cut has 1 draft")
 	p.ClickOn("dialog [data-yes]", 1)
-	p.WaitText("You declined a full render")
+	p.WaitText("If your cut lacks one")
 	p.ClickOn("[data-cut=more]", 1)
 	p.Click("^Show declined updates$")
 	p.WaitText("1 update from Film")

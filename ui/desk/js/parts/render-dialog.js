@@ -168,7 +168,9 @@ export async function askWhen(request) {
   if (!ids && !updatedIDs(cut).length)
     return void toast("Your cut is empty. Star the takes that you want, then select Render in full again.");
   if (!ids && !all.length && cut.declined?.some((/** @type {string} */ key) => key.startsWith("final:")))
-    return void toast("You declined a full render. To use it, open Cut and select More actions > Show declined updates.");
+    return void toast(
+      "All full renders are finished or queued. If your cut lacks one, select More actions > Show declined updates on Cut.",
+    );
   if (!all.length)
     return void toast(`${ids ? "This take's" : "In your cut, every draft's"} full render is already ${again ? "" : "finished or "}queued.`);
   if ($("dialog.dialog[open]")) return; // a double click
