@@ -42,7 +42,7 @@ func TestADoubleClickDoesNotAnswerTheDialogThatItOpened(t *testing.T) {
 	p.WaitText("Mara Lindqvist")
 	p.Text(`import(new URL("parts/dialog.js", document.querySelector("script[type=module][src]").src)).then(({ dialog }) => {
 		window.answers = 0;
-		window.box = dialog({ title: "Question", yes: "Delete", do: () => void window.answers++ });
+		window.box = dialog({ title: "Question", yes: "Delete", danger: true, do: () => void window.answers++ });
 		return "";
 	})`)
 	const state = `(box.open ? "open" : "closed") + " with " + answers + " answers"`
@@ -50,6 +50,9 @@ func TestADoubleClickDoesNotAnswerTheDialogThatItOpened(t *testing.T) {
 	p.Text(`box.dispatchEvent(new MouseEvent("mousedown", { detail: 2 })), ""`) // on the backdrop
 	if got := p.Text(state); got != "open with 0 answers" {
 		t.Fatalf("after the second click of a double click, the dialog is %s", got)
+	}
+	if got := p.Text(`document.activeElement.textContent`); got != "Cancel" {
+		t.Errorf("the focus is on %q, want Cancel", got)
 	}
 	p.ClickOn("dialog [data-yes]", 1)
 	becomes(t, p, state, "closed with 1 answers")

@@ -28,7 +28,9 @@ func TestEditedFormOpensInAppMode(t *testing.T) {
 	for _, button := range []string{"Actions for card", "Edit form", "Remove Height", "Move Seed up"} {
 		pressMatching(board, "^"+button+"$")
 	}
-	board.ClickOn(`[aria-label="Label of field 2"]`, 3)
+	for count := 1; count <= 3; count++ { // a triple click
+		board.ClickOn(`[aria-label="Label of field 2"]`, count)
+	}
 	board.Type("Card <width>")
 	board.Text(`{ const list = document.querySelector("dialog select");
 		list.value = [...list.options].find((o) => o.text.startsWith("Steps")).value;
