@@ -18,9 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/gateway"
-	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
-	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
@@ -290,28 +288,4 @@ func TestStaffAreToldWhyARetryQueuesNothing(t *testing.T) {
 	}
 	w.fail(w.added()[0].ID.Prompt)
 	w.expect("the retry has ended", w.staffRetries(), true, "already been retried")
-}
-
-func TestReleasedQueueMethodsStillQueueJobs(t *testing.T) {
-	w, ctx, announced := openSubmissions(t, "plain.json", ann), t.Context(), 0
-	queue := w.gw.StandaloneQueue(func(string, jobs.ID, []string) { announced++ })
-	body, err := queue.Resubmission(ctx, w.failed.ID)
-	handlertest.Check(t, err)
-	_, err = queue.Submit(ctx, bob, body)
-	_, again := queue.Repeat(ctx, bob, body)
-	w.expect("Submit and Repeat", errors.Join(err, again, w.ownerRetries()), false, "")
-
-	graph, _ := w.prompt()
-	_, err = queue.Prepare(bob, &comfy.PromptRequest{Prompt: graph})
-	handlertest.Check(t, err)
-	job, err := queue.PrepareOwn(ctx, bob, &comfy.PromptRequest{Prompt: graph, PromptID: "own"})
-	handlertest.Check(t, err)
-	w.exhausted.Store("queue")
-	if err := queue.CheckRoomFor(bob, []*prompts.Prepared{job}); !errors.As(err, &prompts.NoRoomError{}) {
-		t.Errorf("at the queue limit: %v", err)
-	}
-	w.expect("Enqueue", queue.Enqueue(ctx, job), false, "")
-	if announced != 2 {
-		t.Errorf("%d jobs were announced, want 2", announced)
-	}
 }

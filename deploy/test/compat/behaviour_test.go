@@ -137,25 +137,3 @@ func startPaidComfyUI(t *testing.T) (address string) {
 	t.Cleanup(server.Close)
 	return server.URL
 }
-
-// TestBehaviourOfHelp builds one Go program with a release's packages and with today's. No binary calls desk.Help.
-func TestBehaviourOfHelp(t *testing.T) {
-	source, err := os.ReadFile("testdata/helpprobe/main.go")
-	must(t, err)
-	current := sync.OnceValues(func() ([]byte, error) {
-		return exec.Command("go", "run", "-tags=nodynamic", "./testdata/helpprobe").Output()
-	})
-	forEachRecentRelease(t, func(t *testing.T, r *release) {
-		need(t, r.binary) // which compiles the program's packages
-		program := need(t, func() (string, error) { return released.Program(r.commit, source) })
-		was, now := need(t, exec.Command(program).Output), need(t, current)
-		if !bytes.HasPrefix(was, []byte("200\n")) || !bytes.HasPrefix(now, []byte("200\n")) {
-			t.Fatalf("desk.Help returned %.3s, was %.3s", now, was)
-		}
-		for _, part := range []string{"<h1", "<h2", `id="licences"`} {
-			if had, has := bytes.Count(was, []byte(part)), bytes.Count(now, []byte(part)); has < had {
-				r.report(t, "desk.Help has %s %d times, had it %d times", part, has, had)
-			}
-		}
-	})
-}

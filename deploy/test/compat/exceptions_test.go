@@ -8,14 +8,6 @@ import (
 	"testing"
 )
 
-// testedVersion matches a change of the tested ComfyUI version, which follows ComfyUI's releases.
-var testedVersion = regexp.MustCompile(`^Go name changed by a later release: roles/gpu/install\.Tested \(value\)$`)
-
-// defaultFrontend matches the change of the default frontend that 3fa7a0d released.
-var defaultFrontend = regexp.MustCompile(`^Go name changed by a later release: roles/gateway/frontend\.DefaultVersion \(value\)$`)
-
-const defaultFrontendReason = "a newer frontend has been tested; --frontend-version still selects the earlier one"
-
 // offeredRender matches the update that replaces a draft in the cut with its unstarred full render.
 var offeredRender = regexp.MustCompile(`^film, (the cut|an unstarred full render): .*: \.body\.updates (has 1 elements, had 0|is \[map\[[^]]*reason:final[^]]*\]\], was <nil>)$`)
 
@@ -39,10 +31,6 @@ var exceptions = []struct {
 	reason  string
 }{
 	{
-		"a23c8c2", regexp.MustCompile(`^Go name changed by a later release: `),
-		"43d700e split the large packages; a Go name is kept in the form that 43d700e gave it",
-	},
-	{
 		"a23c8c2", regexp.MustCompile(`^user add --count=2 .*: field \.(name|password) is missing$`),
 		"adding several users prints one document with cards instead of one document per user",
 	},
@@ -58,11 +46,6 @@ var exceptions = []struct {
 		"a23c8c2", regexp.MustCompile(`^verb POST /api/(do|act) \{"verb":"(front|now)"\}: returned 409 application/json, was 400 `),
 		"since 43d700e, moving no jobs is refused like moving jobs that aren't waiting",
 	},
-	{"43d700e", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
-	{"33311a8", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
-	{"43d700e", defaultFrontend, defaultFrontendReason},
-	{"33311a8", defaultFrontend, defaultFrontendReason},
-	{"d390220", defaultFrontend, defaultFrontendReason},
 
 	// Corrected results.
 	{

@@ -83,7 +83,7 @@ func checkCoverage(t *testing.T, w *workshop) {
 }
 
 // liveReplies report conditions that depend on timing and on the machine, such as warnings and
-// estimates. Their optional fields and enumerated values are checked by TestExportedNames instead.
+// estimates. Their optional fields and enumerated values are checked by TestJSONNames instead.
 var liveReplies = regexp.MustCompile(`^(status|doctor|disk|node (ls|show)|worker (ls|log)|raft ls|cost ls|model (ls|show|fetch|verify)|backup status)\b|` +
 	`GET \S*/(status|doctor|healthz|plan|models|troubles)\b`)
 

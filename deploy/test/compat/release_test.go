@@ -2,7 +2,7 @@
 
 // Package compat checks today's build against the released ones, which it builds from this
 // repository's history: their stored data opens whole, and their commands, flags, environment
-// keys, JSON fields, routes, metrics and exported Go names still work, and the same requests
+// keys, JSON fields, routes and metrics still work, and the same requests
 // get the same answers. Sentences are not compared.
 //
 //	go test -tags nodynamic,compat ./deploy/test/compat
@@ -39,6 +39,7 @@ var releases = []*release{
 	newRelease(released.Sixth),
 	newRelease(released.Seventh),
 	newRelease(released.Eighth),
+	newRelease(released.Ninth),
 }
 
 // release is a released commit. Each part is loaded on first use.

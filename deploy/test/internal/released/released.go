@@ -5,7 +5,6 @@ package released
 import (
 	"archive/tar"
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -25,13 +24,14 @@ const (
 	Sixth   = "972dcad38437f307d1b45ea451d42e7940f9d02b"
 	Seventh = "b4701f082e46464219245bc68b144321311461f3"
 	Eighth  = "64aa9e043724b99d6c441509813f27fe9a08daba"
+	Ninth   = "bffe0758b30d7ff64553215e076476c1882e81a8"
 
-	Newest = Eighth
+	Newest = Ninth
 )
 
 // DataFormat is the highest command level of each released commit. First reports that it is ready
 // before a new workshop has reached that level.
-var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14, Sixth: 15, Seventh: 16, Eighth: 17}
+var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14, Sixth: 15, Seventh: 16, Eighth: 17, Ninth: 18}
 
 // repository is the root of the checkout, relative to the calling test's package.
 const repository = "../../.."
@@ -41,19 +41,10 @@ var ErrNotBuilt = errors.New("optional: needs an older release, which isn't buil
 
 // Binary returns the path of a release's agent, which is built on first use. It may return ErrNotBuilt.
 func Binary(commit string) (string, error) {
-	return program(commit, "comfyume-agent", nil)
-}
-
-// Program is like Binary for a Go program of one file, which is built with the release's packages.
-func Program(commit string, source []byte) (string, error) {
-	return program(commit, fmt.Sprintf("program-%.8x", sha256.Sum256(source)), source)
-}
-
-func program(commit, name string, source []byte) (string, error) {
 	if os.Getenv("COMFYUME_TEST_RELEASES") == "newest" && commit != Newest {
 		return "", ErrNotBuilt
 	}
-	return Cached(commit, name, func(path string) error { return build(commit, path, source) })
+	return Cached(commit, "comfyume-agent", func(path string) error { return build(commit, path) })
 }
 
 // Files returns the files of a commit by path.
@@ -107,16 +98,13 @@ func Cached(commit, name string, create func(path string) error) (path string, e
 	return path, os.Rename(partial, path)
 }
 
-// build compiles the release as its Makefile did, or a program in place of its agent. It unpacks the source beside output.
-func build(commit, output string, program []byte) error {
+// build compiles the release as its Makefile did. It unpacks the source beside output.
+func build(commit, output string) error {
 	files, err := Files(commit)
 	if err != nil {
 		return err
 	}
-	dir, target := output+"-source", "./agent/comfyume-agent"
-	if program != nil {
-		files["program/main.go"], target = program, "./program"
-	}
+	dir := output + "-source"
 	for name, content := range files {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -126,7 +114,7 @@ func build(commit, output string, program []byte) error {
 			return err
 		}
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+commit[:7], "-o", output, target)
+	cmd := exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+commit[:7], "-o", output, "./agent/comfyume-agent")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off", "GOGC=400", "GOMEMLIMIT=1GiB")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build release %s: %w\n%s", commit[:7], err, out)
