@@ -215,7 +215,7 @@ func (p *patient) comfyUI(ctx context.Context) (out []sign) {
 		return nil
 	}
 	for _, address := range slices.DeleteFunc(slices.Clone(p.ComfyUIURLs), func(u string) bool { return u == config.SketchURL }) {
-		if resp, err := get(ctx, strings.TrimSuffix(address, "/")+"/system_stats"); err != nil || resp.StatusCode > http.StatusUnauthorized {
+		if resp, err := get(ctx, strings.TrimSuffix(address, "/")+"/api/system_stats"); err != nil || resp.StatusCode > http.StatusUnauthorized {
 			out = append(out, ill("comfyui", "ComfyUI is not responding at %s", config.WithoutPasswords(address))...)
 		} else if resp.StatusCode != http.StatusOK {
 			out = append(out, unchecked("could not check ComfyUI: %s returned %s", config.WithoutPasswords(address), resp.Status)...)

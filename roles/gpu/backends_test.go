@@ -105,7 +105,7 @@ func (s *scripted) hookRoutes(mux *http.ServeMux) {
 		SelfCheck bool   `json:"self_check"`
 	}
 	handle := func(route string, respond func(request) string) {
-		mux.HandleFunc("POST /comfyume/"+route, func(w http.ResponseWriter, r *http.Request) {
+		mux.HandleFunc("POST /api/comfyume/"+route, func(w http.ResponseWriter, r *http.Request) {
 			var asked request
 			if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || s.host == nil {
 				s.t.Errorf("unexpected request to %s (%v)", r.URL, err)

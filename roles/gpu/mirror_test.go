@@ -34,21 +34,21 @@ func TestWhatPagesLoadLaterIsMirrored(t *testing.T) {
 	onBothBackends(t, func(t *testing.T, be backend) {
 		s := newScripted(t, be)
 		s.files = map[string]string{
-			"/extensions":                                                      `["/extensions/core/c.js","/extensions/Film%20Tools/js/grain.js","/extensions/gone/x.js"]`,
-			"/extensions/core/c.js":                                            "the page has its own",
-			"/extensions/Film%20Tools/js/grain.js":                             `import {x} from "./lib/part.js"; link.href = "extensions/Film%20Tools/css/grain.css"; fetch('../data.json?v=1'); import "../../scripts/app.js"; import "../../../etc/passwd.js"; "https://example.com/evil.js"`,
-			"/extensions/Film%20Tools/js/lib/part.js":                          "part",
-			"/extensions/Film%20Tools/css/grain.css":                           `p{background:url(grain.png)}`,
-			"/extensions/Film%20Tools/css/grain.png":                           "\x89PNG",
-			"/extensions/Film%20Tools/data.json":                               `{}`,
-			"/extensions/Film%20Tools/secret.js":                               "nobody names this",
-			"/scripts/app.js":                                                  "the page's own",
-			"/experiment/models":                                               `[{"name":"checkpoints","folders":["/x"]}]`,
-			"/experiment/models/checkpoints":                                   `[{"name":"film\\noir.safetensors","pathIndex":1},{"name":"old.ckpt","pathIndex":0}]`,
-			"/view_metadata/checkpoints?filename=film%5Cnoir.safetensors":      `{"ss_base":"sd","loss":NaN}`,
-			"/experiment/models/preview/checkpoints/1/film%5Cnoir.safetensors": "webp",
-			"/global_subgraphs":                                                `{"s1":{"name":"Grain"},"s2":{"name":"gone"}}`,
-			"/global_subgraphs/s1":                                             `{"name":"Grain","data":"{}"}`,
+			"/api/extensions":                                                      `["/extensions/core/c.js","/extensions/Film%20Tools/js/grain.js","/extensions/gone/x.js"]`,
+			"/extensions/core/c.js":                                                "the page has its own",
+			"/extensions/Film%20Tools/js/grain.js":                                 `import {x} from "./lib/part.js"; link.href = "extensions/Film%20Tools/css/grain.css"; fetch('../data.json?v=1'); import "../../scripts/app.js"; import "../../../etc/passwd.js"; "https://example.com/evil.js"`,
+			"/extensions/Film%20Tools/js/lib/part.js":                              "part",
+			"/extensions/Film%20Tools/css/grain.css":                               `p{background:url(grain.png)}`,
+			"/extensions/Film%20Tools/css/grain.png":                               "\x89PNG",
+			"/extensions/Film%20Tools/data.json":                                   `{}`,
+			"/extensions/Film%20Tools/secret.js":                                   "nobody names this",
+			"/scripts/app.js":                                                      "the page's own",
+			"/api/experiment/models":                                               `[{"name":"checkpoints","folders":["/x"]}]`,
+			"/api/experiment/models/checkpoints":                                   `[{"name":"film\\noir.safetensors","pathIndex":1},{"name":"old.ckpt","pathIndex":0}]`,
+			"/api/view_metadata/checkpoints?filename=film%5Cnoir.safetensors":      `{"ss_base":"sd","loss":NaN}`,
+			"/api/experiment/models/preview/checkpoints/1/film%5Cnoir.safetensors": "webp",
+			"/api/global_subgraphs":                                                `{"s1":{"name":"Grain"},"s2":{"name":"gone"}}`,
+			"/api/global_subgraphs/s1":                                             `{"name":"Grain","data":"{}"}`,
 		}
 		caps := described(t, s)
 		want := []string{
@@ -79,7 +79,7 @@ func TestUpdatedPackIsReadAgain(t *testing.T) {
 	onBothBackends(t, func(t *testing.T, be backend) {
 		const at = "/extensions/film/a.js"
 		s := newScripted(t, be)
-		s.files = map[string]string{"/extensions": `["` + at + `"]`, at: "old"}
+		s.files = map[string]string{"/api/extensions": `["` + at + `"]`, at: "old"}
 		b := s.bench(nil)
 		has := func(want string) func() bool {
 			return func() bool {
@@ -106,7 +106,7 @@ func TestTooMuchForPagesIsLeftOut(t *testing.T) {
 	race.SkipSlow(t)
 	s := newScripted(t, attachedBackend)
 	noise := rand.NewChaCha8([32]byte{1})
-	s.files = map[string]string{"/extensions": `["/extensions/a/1.js","/extensions/a/2.js","/extensions/a/3.js","/extensions/a/4.js"]`}
+	s.files = map[string]string{"/api/extensions": `["/extensions/a/1.js","/extensions/a/2.js","/extensions/a/3.js","/extensions/a/4.js"]`}
 	for i := range 4 {
 		b := make([]byte, 4<<20)
 		_, _ = noise.Read(b) // it never fails

@@ -61,7 +61,7 @@ func newScripted(t *testing.T, be backend) *scripted {
 func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 	s := &scripted{endpoint: endpoint{t: t}, conns: map[net.Conn]bool{}, hears: map[string]net.Conn{}, history: map[string]string{}, queue: `{"queue_running":[],"queue_pending":[]}`}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /system_stats", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /api/system_stats", func(w http.ResponseWriter, _ *http.Request) {
 		if s.unhealthy != nil && s.unhealthy() {
 			w.WriteHeader(http.StatusInternalServerError)
 			return
@@ -69,7 +69,7 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 		io.WriteString(w, `{"system":{"comfyui_version":"9.9"},"devices":[{"name":"none","vram_total":1,"vram_free":1}]}`)
 	})
 	s.info = `{"Thing":{"input":{},"output":[],"output_node":true},"SaveImageWebsocket":{"input":{},"output":[],"output_node":true}}`
-	mux.HandleFunc("GET /object_info", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /api/object_info", func(w http.ResponseWriter, _ *http.Request) {
 		if s.reading != nil {
 			s.reading()
 		}
@@ -86,8 +86,8 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 		io.WriteString(w, body)
 	})
 	mux.HandleFunc("GET /ws", s.socket)
-	mux.HandleFunc("GET /view", func(w http.ResponseWriter, r *http.Request) { s.view(w, r) })
-	mux.HandleFunc("GET /queue", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /api/view", func(w http.ResponseWriter, r *http.Request) { s.view(w, r) })
+	mux.HandleFunc("GET /api/queue", func(w http.ResponseWriter, _ *http.Request) {
 		s.mu.Lock()
 		queue, fail := s.queue, s.failQueue
 		s.failQueue = nil
@@ -99,7 +99,7 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 		}
 		io.WriteString(w, queue)
 	})
-	mux.HandleFunc("GET /history/{id}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET /api/history/{id}", func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if h, ok := s.history[r.PathValue("id")]; ok {
@@ -115,13 +115,13 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 
 func (s *scripted) posts(mux *http.ServeMux) {
 	t := s.t
-	mux.HandleFunc("POST /interrupt", func(_ http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST /api/interrupt", func(_ http.ResponseWriter, r *http.Request) {
 		raw, _ := io.ReadAll(r.Body)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.interrupted = append(s.interrupted, string(raw))
 	})
-	mux.HandleFunc("POST /prompt", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST /api/prompt", func(w http.ResponseWriter, r *http.Request) {
 		var body struct {
 			ID     string `json:"prompt_id"`
 			Client string `json:"client_id"`
@@ -141,14 +141,14 @@ func (s *scripted) posts(mux *http.ServeMux) {
 		}
 		s.prompt(w, body.ID)
 	})
-	mux.HandleFunc("POST /queue", func(http.ResponseWriter, *http.Request) { // deletes what waits
+	mux.HandleFunc("POST /api/queue", func(http.ResponseWriter, *http.Request) { // deletes what waits
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if strings.Contains(s.queue, `"queue_running":[]`) {
 			s.queue = `{"queue_running":[],"queue_pending":[]}`
 		}
 	})
-	mux.HandleFunc("POST /upload/image", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST /api/upload/image", func(w http.ResponseWriter, r *http.Request) {
 		_, head, err := r.FormFile("image")
 		if err != nil {
 			t.Error(err)

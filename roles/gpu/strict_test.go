@@ -27,7 +27,7 @@ func withBypassedCachePatch(addr string) http.Handler {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	proxy.ModifyResponse = func(r *http.Response) error {
-		if r.Request.URL.Path != "/comfyume/end" {
+		if r.Request.URL.Path != "/api/comfyume/end" {
 			return nil
 		}
 		body, err := io.ReadAll(r.Body)

@@ -45,7 +45,7 @@ func sketchWithStats(t *testing.T, stats string) string {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", httputil.NewSingleHostReverseProxy(target))
-	mux.HandleFunc("GET /system_stats", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /api/system_stats", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprint(w, stats) // The agent may have gone.
 	})
 	server := httptest.NewServer(mux)

@@ -55,12 +55,12 @@ func NewProjector(t testing.TB) *Projector {
 	say := func(pattern, body string) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })
 	}
-	say("GET /system_stats", `{"system":{"os":"posix","comfyui_version":"0.3.64","python_version":"3","argv":[]},"devices":[{"name":"projector","type":"cpu","index":0,"vram_total":1,"vram_free":1}]}`)
-	say("GET /object_info", showInfo)
+	say("GET /api/system_stats", `{"system":{"os":"posix","comfyui_version":"0.3.64","python_version":"3","argv":[]},"devices":[{"name":"projector","type":"cpu","index":0,"vram_total":1,"vram_free":1}]}`)
+	say("GET /api/object_info", showInfo)
 	say("POST /", "")
 	mux.HandleFunc("GET /ws", p.socket)
-	mux.HandleFunc("POST /prompt", p.prompt)
-	mux.HandleFunc("GET /queue", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("POST /api/prompt", p.prompt)
+	mux.HandleFunc("GET /api/queue", func(w http.ResponseWriter, _ *http.Request) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		running := "[]"
@@ -69,7 +69,7 @@ func NewProjector(t testing.TB) *Projector {
 		}
 		fmt.Fprintf(w, `{"queue_running":%s,"queue_pending":[]}`, running)
 	})
-	mux.HandleFunc("GET /history/{id}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET /api/history/{id}", func(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		_ = json.NewEncoder(w).Encode(p.entry(r.PathValue("id"))) // the worker asks again

@@ -43,7 +43,7 @@ func Serve(addr, jobDir string, o Options) error {
 	}
 	proxy, mux := httputil.NewSingleHostReverseProxy(target), http.NewServeMux()
 	mux.Handle("/", proxy)
-	mux.Handle("POST /prompt", o.inspectPrompts(proxy))
+	mux.Handle("POST /api/prompt", o.inspectPrompts(proxy))
 	failed := make(chan error, 2)
 	go func() { failed <- s.Run(context.Background()) }()
 	go func() { failed <- http.ListenAndServe(addr, mux) }()

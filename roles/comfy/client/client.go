@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -113,7 +114,7 @@ func (c *Client) callJSON(ctx context.Context, method, path string, body []byte)
 }
 
 // File fetches a file of at most limit bytes, and its Content-Type. A larger one
-// is ErrTooLarge.
+// is ErrTooLarge. The path is used as it is, because static files are not below /api.
 func (c *Client) File(ctx context.Context, path string, limit int64) (body []byte, contentType string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wholeAnswer)
 	defer cancel()
@@ -237,7 +238,7 @@ func (c *Client) post(ctx context.Context, path string, body any) error {
 func (c *Client) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, wholeAnswer)
 	defer cancel()
-	req, err := c.request(ctx, method, path, bytes.NewReader(body))
+	req, err := c.request(ctx, method, apiPath(path), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -261,6 +262,14 @@ func (c *Client) call(ctx context.Context, method, path string, body []byte) ([]
 		return raw, &StatusError{Method: method, Path: path, Status: resp.StatusCode, Body: string(raw[:min(len(raw), 200)])}
 	}
 	return raw, nil
+}
+
+// apiPath puts a route below /api, because ComfyUI has deprecated the routes without that prefix.
+func apiPath(route string) string {
+	if strings.HasPrefix(route, "/api/") || strings.HasPrefix(route, "/internal/") {
+		return route
+	}
+	return "/api" + route
 }
 
 // request takes a path that is already escaped.

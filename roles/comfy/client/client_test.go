@@ -223,3 +223,22 @@ func TestDialToldWhy(t *testing.T) {
 		t.Errorf("a refused socket gave %v", err)
 	}
 }
+
+func TestRoutesAreCalledBelowAPI(t *testing.T) {
+	var paths []string
+	c := newClient(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		paths = append(paths, r.URL.Path)
+		w.WriteHeader(http.StatusNotFound)
+	}))
+	ctx := t.Context() // Every call fails, and only its path matters.
+	_, _ = c.Prompt(ctx, json.RawMessage(`{}`))
+	_, _, _ = c.View(ctx, comfy.FileItem{Filename: "a.png"})
+	_, _ = c.Upload(ctx, comfy.Upload{Name: "a.png"}, strings.NewReader("a"))
+	_, _ = c.GetJSON(ctx, "/api/jobs")
+	_, _ = c.GetJSON(ctx, "/internal/logs")
+	_, _, _ = c.File(ctx, "/extensions/pack/a.js", 1)
+	want := "/api/prompt /api/view /api/upload/image /api/jobs /internal/logs /extensions/pack/a.js"
+	if got := strings.Join(paths, " "); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

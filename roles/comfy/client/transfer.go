@@ -17,7 +17,7 @@ import (
 // View opens a file of the server. The caller closes it. size is -1 when the
 // server does not say. Reading may take as long as something comes; see steady.
 func (c *Client) View(ctx context.Context, item comfy.FileItem) (body io.ReadCloser, size int64, err error) {
-	req, err := c.request(ctx, http.MethodGet, item.Address(), nil)
+	req, err := c.request(ctx, http.MethodGet, apiPath(item.Address()), nil)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -52,7 +52,7 @@ func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (c
 		pr.CloseWithError(errors.New("the upload has ended"))
 		<-written
 	}()
-	req, err := c.request(ctx, http.MethodPost, "/upload/image", pr)
+	req, err := c.request(ctx, http.MethodPost, "/api/upload/image", pr)
 	if err != nil {
 		return comfy.FileItem{}, err
 	}

@@ -119,7 +119,7 @@ func act(how string, args []string) int {
 			return 1
 		}
 	}
-	http.HandleFunc("/system_stats", func(w http.ResponseWriter, _ *http.Request) {
+	http.HandleFunc("/api/system_stats", func(w http.ResponseWriter, _ *http.Request) {
 		if contextLost() {
 			fmt.Println(traceback)
 			w.WriteHeader(http.StatusInternalServerError)
@@ -127,8 +127,8 @@ func act(how string, args []string) int {
 		}
 		_ = json.NewEncoder(w).Encode(map[string]any{"system": map[string]any{"comfyui_version": "9.9"}, "devices": []any{}})
 	})
-	http.HandleFunc("/models", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `["checkpoints","loras"]`) })
-	http.HandleFunc("/models/{kind}", func(w http.ResponseWriter, r *http.Request) {
+	http.HandleFunc("/api/models", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `["checkpoints","loras"]`) })
+	http.HandleFunc("/api/models/{kind}", func(w http.ResponseWriter, r *http.Request) {
 		text, _ := os.ReadFile(*paths)
 		names := []string{}
 		if strings.Contains(string(text), strconv.Quote(r.PathValue("kind"))) && r.PathValue("kind") == "checkpoints" {

@@ -139,7 +139,7 @@ func (m *Mirror) ask(a *asker, key, folder, name string, index int) {
 	if strings.HasSuffix(name, ".safetensors") {
 		metadata = a.raw("/view_metadata/" + url.PathEscape(folder) + "?filename=" + url.QueryEscape(name))
 	}
-	picture, _ := a.file("/experiment/models/preview/"+url.PathEscape(folder)+"/"+strconv.Itoa(index)+"/"+(&url.URL{Path: name}).EscapedPath(), maxPreview)
+	picture, _ := a.file("/api/experiment/models/preview/"+url.PathEscape(folder)+"/"+strconv.Itoa(index)+"/"+(&url.URL{Path: name}).EscapedPath(), maxPreview)
 	if a.err != nil {
 		return
 	}

@@ -44,11 +44,11 @@ func surveyServer(t *testing.T, files map[string]string, listsFolders bool) *inv
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, found := files[r.URL.Path]
 		switch {
-		case r.URL.Path == "/object_info":
+		case r.URL.Path == "/api/object_info":
 			_, _ = io.WriteString(w, `{"Node": {"input": {}, "output": [], "name": "Node"}}`)
-		case r.URL.Path == "/extensions":
+		case r.URL.Path == "/api/extensions":
 			_ = json.NewEncoder(w).Encode(scripts)
-		case r.URL.Path == "/comfyume/web" && listsFolders:
+		case r.URL.Path == "/api/comfyume/web" && listsFolders:
 			_ = json.NewEncoder(w).Encode(map[string][]string{"files": all})
 		case found:
 			_, _ = io.WriteString(w, body)
@@ -134,9 +134,9 @@ func TestLargeWebFolderKeepsItsDigestAndLeavesRoomForOthers(t *testing.T) {
 func TestEmptyModelFilesAreNotInspected(t *testing.T) {
 	for size, want := range map[int]int{0: 0, 8: 1} {
 		caps := surveyServer(t, map[string]string{
-			"/experiment/models":       `[{"name": "loras"}]`,
-			"/experiment/models/loras": fmt.Sprintf(`[{"name": "a.safetensors", "size": %d}]`, size),
-			"/view_metadata/loras":     `{"title": "a"}`,
+			"/api/experiment/models":       `[{"name": "loras"}]`,
+			"/api/experiment/models/loras": fmt.Sprintf(`[{"name": "a.safetensors", "size": %d}]`, size),
+			"/api/view_metadata/loras":     `{"title": "a"}`,
 		}, false)
 		if len(caps.Metadata) != want {
 			t.Errorf("a file of %d bytes has the metadata %s", size, caps.Metadata)

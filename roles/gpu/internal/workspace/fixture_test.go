@@ -121,7 +121,7 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case m.busy:
 		http.Error(w, "A job is running.", http.StatusConflict)
 		return
-	case r.URL.Path == "/comfyume/begin":
+	case r.URL.Path == "/api/comfyume/begin":
 		var asked struct {
 			Keys        map[string]string
 			ClearCaches bool `json:"clear_caches"`
@@ -130,11 +130,11 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			m.t.Error(err)
 		}
 		m.keys, m.clearing = asked.Keys, asked.ClearCaches
-	case r.URL.Path == "/comfyume/end" && m.report != nil:
+	case r.URL.Path == "/api/comfyume/end" && m.report != nil:
 		answer, m.report = m.report, nil
-	case r.URL.Path == "/comfyume/end":
+	case r.URL.Path == "/api/comfyume/end":
 		answer = map[string]any{"bypassed": m.bypassed}
-	case r.URL.Path == "/prompt":
+	case r.URL.Path == "/api/prompt":
 		const name = "comfyume-self-check.txt"
 		if text, saves := m.checkJob(read(m.job(name))); saves {
 			if err := os.WriteFile(m.job("output/"+name), []byte(text), 0o600); err != nil {

@@ -67,11 +67,12 @@ func (r *alteredRelease) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 		r.relayEvents(w, in)
 		return
 	}
-	if in.URL.Path == "/prompt" {
+	if in.URL.Path == "/api/prompt" {
 		r.noteFiles()
 	}
+	route := strings.TrimPrefix(in.URL.Path, "/api")
 	body, _ := io.ReadAll(in.Body) // A broken request or response fails the check.
-	out, err := http.NewRequestWithContext(in.Context(), in.Method, r.sketch+in.RequestURI, bytes.NewReader(r.alter(in.URL.Path, true, body)))
+	out, err := http.NewRequestWithContext(in.Context(), in.Method, r.sketch+in.RequestURI, bytes.NewReader(r.alter(route, true, body)))
 	var response *http.Response
 	if err == nil {
 		response, err = http.DefaultClient.Do(out)
@@ -83,7 +84,7 @@ func (r *alteredRelease) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	defer func() { _ = response.Body.Close() }()
 	body, _ = io.ReadAll(response.Body)
 	w.WriteHeader(response.StatusCode)
-	_, _ = w.Write(r.alter(in.URL.Path, false, body))
+	_, _ = w.Write(r.alter(route, false, body))
 }
 
 func (r *alteredRelease) noteFiles() {

@@ -61,7 +61,7 @@ func TestAnIncompatibleComfyUIFailsTheSelfCheckInsteadOfBeingRetried(t *testing.
 	for want, ctx := range map[string]context.Context{"internal error": t.Context(), "did not finish": expired} {
 		m := newMachine(t, "")
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/prompt" {
+			if r.URL.Path == "/api/prompt" {
 				http.Error(w, "Server got itself in trouble", http.StatusInternalServerError)
 				return
 			}
