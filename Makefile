@@ -12,8 +12,8 @@ BUILD       := CGO_ENABLED=0 $(GO) build $(COMPILE) -tags nodynamic -ldflags '$(
 TEST        := $(GO) test $(COMPILE) -tags nodynamic,e2e,browser,real
 CACHE       := $(CURDIR)/.cache
 WHEELS      := $(CURDIR)/bin/wheels
-FRONTENDS   := 1.59.1
-NODE_DOCS   := 0.5.20
+FRONTENDS   := 1.62.3
+NODE_DOCS   := 0.5.21
 CATALOGUE   := 0.1.123
 # A real ComfyUI gets a workshop of its own, because its templates don't run on sketch.
 COMFYUI     :=

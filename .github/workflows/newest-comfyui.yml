@@ -1,4 +1,4 @@
-name: Real class on the tested and the newest ComfyUI
+name: Real class on the tested, an earlier and the newest ComfyUI
 
 on:
   schedule:
@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        release: [v0.33.0, newest]
+        release: [v0.50.0, v0.33.0, newest]
     env:
       RELEASE: ${{ matrix.release }}
       COMFYUI_SOURCE: https://github.com/Comfy-Org/ComfyUI

@@ -54,7 +54,7 @@ func examples() []example {
 		{"Find unused models", "model ls --unused"},
 		{"Check a node pack before installing it", "pack add https://github.com/example/film-grain"},
 		{"Approve and install the commit you reviewed", "pack approve film-grain 4f9d2c1ab0"},
-		{"Rehearse a new ComfyUI version and switch to it if it passes", "comfyui update 0.29.0"},
+		{"Rehearse a new ComfyUI version and switch to it if it passes", "comfyui update 0.50.0"},
 		{"Return to the previous version", "comfyui rollback"},
 		{"Check for problems", "doctor"},
 		{"Rehearse all templates", "rehearse"},

@@ -121,7 +121,7 @@ func Settings() []Setting {
 		{Name: "admin-username", Env: "ADMIN_USERNAME", Shape: Text, Default: "admin", Group: groupPeople, Help: "The instructor's username."},
 		{Name: "admin-password", Env: "ADMIN_PASSWORD", Shape: Text, Secret: true, Group: groupPeople, Help: "The instructor's password. Default: generated on first start and saved in the state folder."},
 
-		{Name: "frontend-version", Shape: Text, Default: "1.59.1", Group: groupFrontend, Help: "Version of the ComfyUI frontend to serve to participants. Any version in the package index works. If you set this, the frontend can't be changed on the dashboard."},
+		{Name: "frontend-version", Shape: Text, Default: "1.62.3", Group: groupFrontend, Help: "Version of the ComfyUI frontend to serve to participants. Any version in the package index works. If you set this, the frontend can't be changed on the dashboard."},
 		{Name: "frontend-wheel", Shape: Path, Group: groupFrontend, Help: "Path to a local copy of the frontend's Python wheel, used instead of downloading it."},
 		{Name: "wheel-dir", Shape: Path, Group: groupFrontend, Help: "Folder to search for wheels before downloading them. The binary's folder and its wheels/ subfolder are also searched."},
 		{Name: "frontend-sha256", Shape: Text, Group: groupFrontend, Help: "Expected SHA-256 checksum of the frontend wheel. If not set, the default version is checked against a built-in checksum, and other versions against their first download."},
@@ -145,7 +145,7 @@ func Settings() []Setting {
 		{Name: "comfyui-memory", Shape: Text, Default: "auto", Group: GroupGPU, Help: "Combined RAM limit for this machine's ComfyUI processes (Linux): a size such as 48GiB, none, or auto (all RAM except a reserve for the agent). If it is exceeded, the largest process is restarted."},
 		{Name: "comfyui-landlock", Shape: Switch, Default: "true", Group: GroupGPU, Help: "Use Linux's Landlock sandbox, if available, to stop jobs from opening other participants' files. Turn it off only if it blocks a GPU driver or node pack. Without it, a workflow can read those files by absolute path."},
 		{Name: "comfyui-env", Shape: List, Group: GroupGPU, Help: "Extra environment variables to pass to ComfyUI, e.g. HF_TOKEN. Any workflow can read them. Safe variables such as PATH and CUDA_... are always passed."},
-		{Name: "comfyui-version", Shape: Text, Group: GroupGPU, Help: "ComfyUI version to install and start, e.g. 0.29.0. The default (latest) uses the workshop's pinned version, or the newest release if the workshop is new. With --comfyui-dir or --comfyui-url, ComfyUI must be running the specified version to receive jobs."},
+		{Name: "comfyui-version", Shape: Text, Group: GroupGPU, Help: "ComfyUI version to install and start, e.g. 0.50.0. The default (latest) uses the workshop's pinned version, or the newest release if the workshop is new. With --comfyui-dir or --comfyui-url, ComfyUI must be running the specified version to receive jobs."},
 		{Name: "comfyui-source", Shape: Text, Default: "https://github.com/Comfy-Org/ComfyUI", Group: GroupGPU, Help: "Git repository to install ComfyUI from."},
 		{Name: "share", Shape: Path, Group: GroupGPU, Help: "Mount point of a shared volume that stores models and installed software for other machines to reuse. ComfyUI does not start until the volume is mounted."},
 		{Name: "pack-registry", Shape: Text, Default: "https://raw.githubusercontent.com/Comfy-Org/ComfyUI-Manager/main/extension-node-map.json", Group: GroupGPU, Help: "URL of the registry where queue servers look up node packs."},

@@ -44,7 +44,7 @@ func (o *Options) frontendRow() row {
 	r.Value = cmp.Or(served.Current.Version, o.Frontend(), r.Value)
 	r.Warning = frontend.Caution(r.Value)
 	if !served.Fixed && !o.hasFixedFrontend() {
-		r.Help += " Versions after " + frontend.DefaultVersion + " are untested or have known faults."
+		r.Help += " Versions after " + frontend.DefaultVersion + " are untested."
 		r.How, r.Advice, r.change = "", "", o.changeFrontend
 	}
 	return r

@@ -129,7 +129,7 @@ func ParseVersion(s string) (string, error) {
 	if v := strings.TrimPrefix(s, "v"); versionForm.MatchString(v) {
 		return v, nil
 	}
-	return "", cluster.Errorf(cluster.Invalid, "%.40q is not a ComfyUI version. Enter a release number, such as 0.29.0.", s)
+	return "", cluster.Errorf(cluster.Invalid, "%.40q is not a ComfyUI version. Enter a release number, such as 0.50.0.", s)
 }
 
 // ValidName reports whether a pack or an environment may be called so: it becomes a folder.

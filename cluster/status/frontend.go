@@ -11,5 +11,5 @@ type Frontend struct {
 // FrontendVersion is one release of the frontend.
 type FrontendVersion struct {
 	Version string `json:"version"`
-	Caution string `json:"caution,omitempty"` // set if it is untested or has a known fault
+	Caution string `json:"caution,omitempty"` // set if it is untested
 }

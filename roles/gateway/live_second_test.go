@@ -391,3 +391,18 @@ func TestDeskHearsTheEndOfAJobWithoutAClientID(t *testing.T) {
 		t.Errorf("ComfyUI's page hears %q, but ComfyUI sends no end for a job without a client ID", heard)
 	}
 }
+
+func TestAJobsStartNamesItsWorkflow(t *testing.T) {
+	w := open(t, options{visited: true})
+	first := w.stock(ann, "first")
+	w.submit(ann, "first", "p1")
+	w.assign(ann, "p1").begin()
+	first.waitFor("execution_start p1")
+	for _, p := range []*page{first, w.stock(ann, "reloaded")} {
+		all := p.waitFor("execution_start p1")
+		start := all[slices.IndexFunc(all, func(h heard) bool { return h.m.Type == events.TypeExecutionStart })]
+		if !strings.Contains(string(start.m.Data), `"workflow_id":"wf-p1"`) {
+			t.Errorf("the start is %s", start.m.Data)
+		}
+	}
+}

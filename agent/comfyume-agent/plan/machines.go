@@ -74,7 +74,7 @@ type (
 		Tested bool `help:"Go straight to the version that this agent was tested with."`
 	}
 	update struct {
-		Version string `arg:"" help:"ComfyUI version, e.g. 0.29.0, or latest."`
+		Version string `arg:"" help:"ComfyUI version, e.g. 0.50.0, or latest."`
 		Force   bool   `help:"Switch to this version without a self-check or rehearsal."`
 	}
 )

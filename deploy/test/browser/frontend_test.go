@@ -24,18 +24,18 @@ import (
 // futureFrontend has never been published.
 const futureFrontend = "1.999.0"
 
-// A new default must pass this test. COMFYUME_TEST_FRONTEND names a candidate; 1.61.13 and 1.62.3 fail.
+// A new default must pass this test. COMFYUME_TEST_FRONTEND names a candidate.
 func TestFrontendShowsAResultThatOvertakesItsResponse(t *testing.T) {
 	t.Parallel()
 	version := cmp.Or(os.Getenv("COMFYUME_TEST_FRONTEND"), usual)
 	p := visit(t, start(t, version), "user001", "prefix", version, nil)
 	p.CloseDialogs()
 	p.LoadGraph(slowGraph(0.1, 1, 1, "fixed"))
-	p.Text(`((api, queue) => {
-		const finished = new Promise((done) => api.addEventListener("execution_success", done));
-		api.queuePrompt = async (...args) => (await Promise.all([queue.apply(api, args), finished]))[0];
+	p.Text(`((api, fetchApi) => {
+		const finished = new Promise((done) => api.socket.addEventListener("message", ({ data }) => String(data).includes("execution_success") && done()));
+		api.fetchApi = async (route, ...rest) => (await Promise.all([fetchApi.call(api, route, ...rest), route === "/prompt" && finished]))[0];
 		return "";
-	})(app.api, app.api.queuePrompt)`)
+	})(app.api, app.api.fetchApi)`)
 	p.QueueByButton()
 	p.WaitFrame("execution_success", 1)
 	p.WaitSettled()

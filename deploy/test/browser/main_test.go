@@ -14,10 +14,10 @@ import (
 )
 
 // usual is the version where a test is not about versions: what agents serve unless told otherwise.
-const usual = "1.59.1"
+const usual = "1.62.3"
 
-// frontends are the builds that the gateway must serve: the oldest that is supported, the default, and the newest.
-var frontends = []string{"1.37.11", usual, "1.62.3"}
+// frontends are the builds that the gateway must serve: the oldest that is supported, the previous default, and the default.
+var frontends = []string{"1.37.11", "1.59.1", usual}
 
 // versions are those that a test which asks something new of the frontend runs in: all, or with -short, as in the gate, the
 // usual one. TestMatrix always has all.

@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/released"
 	"github.com/ahelme/comfyume/deploy/test/systemd"
+	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gpu/install"
 )
 
@@ -60,7 +61,7 @@ func copyFrontend(t *testing.T, m *systemd.Machine, version, folder string) {
 }
 
 // startReleasedServer runs a release with its own unit and frontend, and copies today's build to it.
-func startReleasedServer(t *testing.T, n *systemd.Network, binary, frontend string) *systemd.Machine {
+func startReleasedServer(t *testing.T, n *systemd.Network, binary, itsFrontend string) *systemd.Machine {
 	t.Helper()
 	// Offer only the ComfyUI that the releases install. The stand-in reports no version that an upgraded workshop could keep.
 	for _, args := range [][]string{{"v" + install.LegacyDefault}, {"--delete", "v" + install.Tested}} {
@@ -71,7 +72,7 @@ func startReleasedServer(t *testing.T, n *systemd.Network, binary, frontend stri
 	}
 	m := n.NewMachine(t, "server", systemd.MachineOptions{Public: true})
 	m.CopyIn(t, binary, "/usr/local/bin/comfyume-agent")
-	copyFrontend(t, m, frontend, "/usr/local/bin")
+	copyFrontend(t, m, itsFrontend, "/usr/local/bin")
 	m.WriteCertificate(t)
 	m.WriteFile(t, systemd.SecretsFile, "COMFYUME_TS_CLIENT_SECRET="+n.Control.ClientSecret()+"\nADMIN_PASSWORD="+systemd.AdminPassword+"\n", 0o600)
 	m.Run(t, `useradd --system --shell /usr/sbin/nologin comfyume
@@ -81,7 +82,7 @@ func startReleasedServer(t *testing.T, n *systemd.Network, binary, frontend stri
 		systemctl enable --now comfyume`)
 	systemd.Until(t, 5*time.Minute, "the old server is ready", systemd.Ready)
 	m.CopyIn(t, e2e.Binary(t), newRelease)
-	copyFrontend(t, m, "1.59.1", filepath.Dir(newRelease))
+	copyFrontend(t, m, frontend.DefaultVersion, filepath.Dir(newRelease))
 	return m
 }
 

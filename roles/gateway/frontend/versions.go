@@ -10,8 +10,8 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
-// DefaultVersion is the newest tested version that has no known fault.
-const DefaultVersion = "1.59.1"
+// DefaultVersion is the version that the tested ComfyUI asks for.
+const DefaultVersion = "1.62.3"
 
 // OldestVersion is the oldest version that the gateway supports.
 const OldestVersion = "1.37.11"
@@ -30,11 +30,7 @@ func knownVersions() []string { return slices.Sorted(maps.Keys(pins())) }
 
 // Caution returns what an instructor should know before using a version, or "".
 func Caution(version string) string {
-	switch {
-	case strings.HasPrefix(version, "1.61."), strings.HasPrefix(version, "1.62."):
-		// 1.61.13 and 1.62.3 drop events that arrive before the response to POST /prompt.
-		return "Frontends 1.61 and 1.62 have a known fault: a very short job's result may not appear on the canvas. It still appears on the Film page."
-	case version != "" && pins()[version] == "":
+	if version != "" && pins()[version] == "" {
 		return "Frontend " + version + " hasn't been tested with ComfyuME. Run a template in My ComfyUI before class."
 	}
 	return ""

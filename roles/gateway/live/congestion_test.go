@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
@@ -14,7 +15,7 @@ func stalled() (*sock, func(events.Frame)) {
 	s := newSock(nil, "ann", signin.Identity{}, "tab")
 	s.metadata = true
 	return s, func(f events.Frame) {
-		new(Hub).give(s, "prompt", events.Said{Type: events.TypePreview, Raw: f.Raw}, nil)
+		new(Hub).give(s, &jobs.Job{ID: jobs.ID{Prompt: "prompt"}}, events.Said{Type: events.TypePreview, Raw: f.Raw}, nil)
 	}
 }
 

@@ -112,7 +112,7 @@ func standingOf(j *jobs.Job) standing {
 // ends with execution_success, and a second error would be taken for the next job's.
 func (h *Hub) finish(a *audience, j *jobs.Job, l *live, history *comfy.HistoryEntry, status events.Message, told map[*sock]bool) {
 	terminal, missed := jobview.Terminal(j, history), missedResults(j, l, history)
-	first, last := events.ExecutionStart(j.ID.Prompt, cmp.Or(j.Started, j.Created)), events.ExecutingDone(j.ID.Prompt)
+	first, last := withWorkflowID(events.ExecutionStart(j.ID.Prompt, cmp.Or(j.Started, j.Created)), j), events.ExecutingDone(j.ID.Prompt)
 	if l != nil {
 		l.job = *j
 		h.catchUp(a, l)

@@ -271,7 +271,7 @@ func (h *Hub) greet(s *sock, metadata bool) {
 		case l.job.ClientID == s.client && metadata: // the preview, with its node
 			for _, said := range l.All() {
 				if said.Type == events.TypePreview {
-					h.give(s, l.job.ID.Prompt, said, nil)
+					h.give(s, &l.job, said, nil)
 				}
 			}
 		case l.job.ClientID != s.client && s.hears(&l.job):
@@ -316,10 +316,10 @@ func (h *Hub) running(a *audience, u cluster.User) (out []*live) {
 func (h *Hub) recount(s *sock, l *live) {
 	h.markStarted(s, l.job.ID.Prompt)
 	if !l.Started() {
-		s.send(events.ExecutionStart(l.job.ID.Prompt, l.job.Started))
+		s.send(withWorkflowID(events.ExecutionStart(l.job.ID.Prompt, l.job.Started), &l.job))
 	}
 	for _, said := range l.All() {
-		h.give(s, l.job.ID.Prompt, said, nil)
+		h.give(s, &l.job, said, nil)
 	}
 	s.sendProgress(l)
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/fasthttp/websocket"
 )
 
@@ -75,7 +77,7 @@ func (h *Hub) spread(a *audience, l *live, said events.Said) {
 			// alone sends feature flags, would draw that on the open workflow's nodes with the same IDs.
 			broadcast := progress && l.job.ClientID == "" && s.came == 0
 			if (broadcast || s.hears(&l.job)) && some(s) {
-				plain = h.give(s, l.job.ID.Prompt, said, plain)
+				plain = h.give(s, &l.job, said, plain)
 			}
 		}
 	}
@@ -157,10 +159,13 @@ func (h *Hub) dequeued(a *audience, j *jobs.Job) {
 // give sends a page what a job says, as it negotiated: previews with metadata
 // become plain ones for those who did not ask. It returns the plain form so that
 // it is made once.
-func (h *Hub) give(s *sock, prompt string, said events.Said, plain []byte) []byte {
-	f := frame{kind: websocket.TextMessage, lane: lanes[said.Type], prompt: prompt, data: said.Raw}
+func (h *Hub) give(s *sock, j *jobs.Job, said events.Said, plain []byte) []byte {
+	f := frame{kind: websocket.TextMessage, lane: lanes[said.Type], prompt: j.ID.Prompt, data: said.Raw}
 	if said.Type == events.TypeExecutionStart {
-		h.markStarted(s, prompt)
+		h.markStarted(s, j.ID.Prompt)
+		if start, err := events.ParseMessage(said.Raw); err == nil {
+			f.data = withWorkflowID(start, j).Encode()
+		}
 	}
 	if !said.Binary() {
 		s.enqueue(f)
@@ -185,4 +190,13 @@ func (h *Hub) give(s *sock, prompt string, said events.Said, plain []byte) []byt
 	}
 	s.enqueue(f)
 	return plain
+}
+
+// withWorkflowID names the job's workflow in its start, unless ComfyUI has. A reloaded frontend
+// needs that to find the job's tab, and neither older ComfyUIs nor replayed starts have it.
+func withWorkflowID(start events.Message, j *jobs.Job) events.Message {
+	if id := shots.WorkflowID(j.WorkflowID); id != "" {
+		start.Data = rawjson.Merge(start.Data, rawjson.Encode(map[string]string{"workflow_id": id}))
+	}
+	return start
 }

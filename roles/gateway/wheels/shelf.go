@@ -17,8 +17,8 @@ import (
 // Docs are the pages about ComfyUI's nodes, for /docs. 27 MB.
 func Docs() []Wheel {
 	return []Wheel{{
-		Title: "node docs", Distribution: "comfyui-embedded-docs", Version: "0.5.20",
-		SHA256: "b1fbcb84144874aeb69253f5d0e2e2d5aa15f999c6808f5ae7bd0c11d2c70436",
+		Title: "node docs", Distribution: "comfyui-embedded-docs", Version: "0.5.21",
+		SHA256: "4fb44b464303eaa3830c8a6556ac3ca4ccc43143c71399442be8529c8924b374",
 	}}
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 // Tested is the newest release of ComfyUI that this agent was tested with.
-const Tested = "0.33.0"
+const Tested = "0.50.0"
 
 // testedPython is the Python that ComfyUI's makers advise. deploy/check reads it, and Tested, from this file.
 const testedPython = "3.13"

@@ -14,7 +14,7 @@ const named = (title, yes, label, verb, hint) => () => {
   });
 };
 
-export const update = operation("comfyui.update", named("Update ComfyUI", "Install and test", "Version (a number such as 0.29.0, or “latest”)", "comfyui/update",
+export const update = operation("comfyui.update", named("Update ComfyUI", "Install and test", "Version (a number such as 0.50.0, or “latest”)", "comfyui/update",
   "The new version is installed alongside the current one and tested with a rehearsal. Machines switch to it only if the rehearsal passes."));
 export const addPack = operation("packs.request", named("Add a node pack", "Check node pack", "Node pack name, repository link or node name", "pack/ask",
   "The node pack won't be installed until you review and approve it."));
