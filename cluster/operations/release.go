@@ -72,6 +72,15 @@ var (
 	libraryForm  = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,79}==[0-9][0-9A-Za-z.+!]{0,59}$`)
 )
 
+// BrowserPackage matches, at the start of a line, the name of a package of ComfyUI's that no GPU needs:
+// its frontend, templates or node help. These are never pinned.
+var BrowserPackage = regexp.MustCompile(`(?m)^comfyui[-_](frontend[-_]package|workflow[-_]templates|embedded[-_]docs)[\w-]*`)
+
+// WithoutBrowserPackages returns a copy of a list of libraries without those that BrowserPackage matches.
+func WithoutBrowserPackages(libraries []string) []string {
+	return slices.DeleteFunc(slices.Clone(libraries), BrowserPackage.MatchString)
+}
+
 // Valid reports whether a lock has nothing but the names and versions of libraries, each once.
 func (l Lock) Valid() bool {
 	if !platformForm.MatchString(l.Platform) || len(l.Libraries) == 0 || len(l.Libraries) > MaxLibraries {
@@ -154,9 +163,10 @@ func (p Pinned) SameCommit(i Installation) bool {
 }
 
 // Matches reports whether an installation agrees with everything that is pinned for its platform.
+// It ignores browser packages, which are in the locks of releases up to 0.9.0.
 func (p Pinned) Matches(i Installation) bool {
 	pinned := p.Libraries(i.Lock.Platform)
-	return p.SameCommit(i) && (pinned == nil || slices.Equal(pinned, i.Lock.Libraries))
+	return p.SameCommit(i) && (pinned == nil || slices.Equal(WithoutBrowserPackages(pinned), WithoutBrowserPackages(i.Lock.Libraries)))
 }
 
 // With adds the parts of an installation that are not pinned yet, and reports whether there were any.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 )
 
@@ -22,7 +23,7 @@ func (p *Process) command(l layout) sandbox.Config {
 	for _, node := range l.nodes {
 		admin = withNode(admin, node)
 	}
-	args = slices.Concat(args, p.cacheArguments(), l.args, Arguments(admin), []string{
+	args = slices.Concat(args, p.cacheArguments(), install.FrontendArguments(c.Dir), l.args, Arguments(admin), []string{
 		"--input-directory", l.input, "--output-directory", l.output, "--temp-directory", l.tempParent, "--user-directory", l.user,
 		"--extra-model-paths-config", p.modelPathsFile(), "--disable-auto-launch", "--listen", "127.0.0.1", "--port", strconv.Itoa(c.Port),
 	})

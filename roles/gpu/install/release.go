@@ -90,6 +90,9 @@ func (in *Installer) buildRelease(ctx context.Context, dir string, pin operation
 			break
 		}
 	}
+	if err == nil {
+		err = in.installBrowserPackages(ctx, dir)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -116,12 +119,15 @@ var buildFailed = regexp.MustCompile(`Failed to build|build backend returned an 
 // must not be able to add a package that ComfyUI does not require.
 func (in *Installer) installRequirements(ctx context.Context, dir string, constraints []string) error {
 	args := []string{"pip", "install", "--python", PythonOf(dir), "-r", "requirements.txt"}
-	if len(constraints) > 0 {
-		const file = "comfyume-constraints.txt"
-		if err := os.WriteFile(filepath.Join(dir, file), []byte(strings.Join(constraints, "\n")+"\n"), 0o644); err != nil {
+	for option, lines := range map[string][]string{"constraints": constraints, "excludes": browserPackages(dir)} {
+		if len(lines) == 0 {
+			continue
+		}
+		file := "comfyume-" + option + ".txt"
+		if err := os.WriteFile(filepath.Join(dir, file), []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
 			return err
 		}
-		args = append(args, "--constraints", file)
+		args = append(args, "--"+option, file)
 	}
 	if os.Getenv("UV_COMPILE_BYTECODE") != "0" { // ComfyUI's user may not write there, and would compile at every start
 		args = append(args, "--compile-bytecode")
@@ -165,7 +171,7 @@ func (in *Installer) platform(dir string) string {
 }
 
 func (in *Installer) lockOf(dir string, libraries []string) operations.Lock {
-	return operations.Lock{Platform: in.platform(dir), Libraries: slices.Sorted(slices.Values(libraries))}
+	return operations.Lock{Platform: in.platform(dir), Libraries: slices.Sorted(slices.Values(operations.WithoutBrowserPackages(libraries)))}
 }
 
 // checkOutRelease checks out a release tag and returns the commit. If the tag has moved on since it

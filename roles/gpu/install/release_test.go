@@ -28,12 +28,15 @@ venv*)
 	mkdir -p .venv/bin; echo "version_info = 3.13.1" >.venv/pyvenv.cfg; : >.venv/bin/python;;
 "pip list") cat "$5";;
 "pip install")
-	constraints=/dev/null; [ "$7" != --constraints ] || constraints=$8
+	list=$4 names=$6 constraints=/dev/null excludes=/dev/null
+	[ "$5" != -r ] || { names=$(cat "$6"); : >"$list"; }
+	while shift && [ $# -gt 1 ]; do case $1 in --constraints) constraints=$2;; --excludes) excludes=$2;; esac; done
 	! grep -qxF "${UV_STUB_UNBUILDABLE:-none}" "$constraints" || { echo "Failed to build" >&2; exit 1; }
-	for name in $(cat requirements.txt); do
-		want=$(grep "^$name==" "$constraints" || echo "$name==")
+	for name in $names; do
+		! grep -qxF "${name%==*}" "$excludes" || continue
+		want=$(echo "$name" | grep == || grep "^$name==" "$constraints" || echo "$name==")
 		printf '%s\n' $UV_STUB_INDEX | grep -F "$want" | tail -1 | grep . || { echo "No solution found" >&2; exit 1; }
-	done >"$4";;
+	done >>"$list";;
 esac
 `
 
@@ -143,6 +146,27 @@ func TestAPinnedLibraryThatDoesNotBuildIsReplaced(t *testing.T) {
 	t.Setenv("UV_STUB_UNBUILDABLE", "numpy==0.5")
 	pin := operations.Pinned{Version: "1.0.0", Locks: []operations.Lock{{Platform: "other", Libraries: []string{"numpy==0.5"}}}}
 	release(t, s.machine(""), pin, "numpy==1.0", "torch==2.0+cu128")
+}
+
+func TestBrowserPackagesCannotHoldBackAnInstallation(t *testing.T) {
+	s := newSource(t)
+	s.shell(`printf 'comfyui-frontend-package==2.0\ncomfyui-workflow-templates==2.0\ncomfyui-embedded-docs==2.0\n' >>requirements.txt`)
+	s.tag("v1.0.0", "a")
+	pin := operations.Pinned{Version: "1.0.0"}
+	bare := release(t, s.machine(""), pin, "numpy==1.0", "torch==2.0+cu128")
+	if args := install.FrontendArguments(bare.Dir); len(args) != 2 || args[0] != "--front-end-root" {
+		t.Errorf("without its frontend, ComfyUI gets %q", args)
+	}
+
+	// An earlier agent pinned them, and the index has since changed.
+	pin, _ = pin.With(bare.Installation)
+	pin.Locks[0].Libraries = append([]string{"comfyui-frontend-package==2.0", "comfyui-workflow-templates-json==2.0"}, bare.Lock.Libraries...)
+	t.Setenv("UV_STUB_INDEX", "numpy==1.0 numpy==2.0 torch==2.0+cu128 comfyui-frontend-package==1.0 comfyui-embedded-docs==3.0")
+	got := release(t, s.machine(""), pin, "numpy==1.0", "torch==2.0+cu128")
+	installed := s.shell("cat " + install.PythonOf(got.Dir))
+	if !pin.Matches(got.Installation) || install.FrontendArguments(got.Dir) != nil || !strings.HasSuffix(installed, "frontend-package==1.0\ncomfyui-embedded-docs==3.0") {
+		t.Errorf("got %+v with:\n%s", got, installed)
+	}
 }
 
 func TestACommitOutsideTheTagsHistoryIsRefused(t *testing.T) {

@@ -226,7 +226,8 @@ func (r *resolver) runCompile(ctx context.Context, q request, output string, arg
 	}
 	err := empty(dir)
 	for name, lines := range map[string][]string{
-		"packs.txt": q.needs, "lock.txt": q.preferred, "constraints.txt": constraints, "fixed.txt": fixedLibraries(r.have), "uv.toml": settings,
+		"packs.txt": q.needs, "lock.txt": q.preferred, "constraints.txt": constraints, "uv.toml": settings,
+		"fixed.txt": append(fixedLibraries(r.have), browserPackages(r.base.Dir)...),
 	} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(strings.Join(lines, "\n")), 0o600))
 	}
