@@ -71,7 +71,7 @@ func (w *workspaceTest) checkQuickDownloads(t *testing.T, fixture *e2e.PackFixtu
 	}
 }
 
-// check3DPreview runs a core node that names its file in temp with a bare string.
+// check3DPreview runs a core node that names its file in temp: with a bare string in ComfyUI 0.33, and like an image in 0.50.
 func (w *workspaceTest) check3DPreview(t *testing.T) {
 	mesh := []byte("# " + w.first.marker + "\nv 0 0 0\nv 1 0 0\nv 0 1 0\nf 1 2 3\n")
 	uploadTo(t, w.first.Client, "3d", "triangle.obj", mesh)
@@ -81,11 +81,15 @@ func (w *workspaceTest) check3DPreview(t *testing.T) {
 		"preview": graphNode("Preview3DAdvanced", mergeInputs(nodeInputs{"model_3d": e2e.Link("load", 0)}, view)),
 	}
 	for range 2 {
-		result, _ := runSuccessfully(t, w.first.Client, graph).Outputs["preview"]["result"].([]any)
-		if len(result) == 0 {
-			t.Fatal("the preview has no result")
+		output, file := runSuccessfully(t, w.first.Client, graph).Outputs["preview"], e2e.Image{Type: "temp"}
+		if bare, _ := output["result"].([]any); len(bare) > 0 {
+			file.Filename = fmt.Sprint(bare[0])
+		} else if items, _ := output["3d"].([]any); len(items) > 0 {
+			item, _ := items[0].(map[string]any)
+			file.Filename, file.Subfolder = fmt.Sprint(item["filename"]), fmt.Sprint(item["subfolder"])
+		} else {
+			t.Fatalf("the preview has no result: %v", output)
 		}
-		file := e2e.Image{Type: "temp", Filename: fmt.Sprint(result[0])}
 		if got := viewFile(t, w.first.Client, file); !bytes.Equal(got, mesh) {
 			t.Errorf("%s contains %q", file.Filename, got)
 		}
