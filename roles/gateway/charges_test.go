@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/gateway"
@@ -41,6 +42,7 @@ func TestOnlyARefusedFirstRequestIsReportedAsFree(t *testing.T) {
 	)
 	w := openPaidWith(t, `"Mix": {"input": {"required": {"a": ["IMAGE"], "b": ["IMAGE"]}}, "output": ["IMAGE"], "python_module": "nodes"},`+
 		paidClass("PerImage", "comfy_api_nodes.nodes_recraft")+paidClass("Unchecked", "custom_nodes.paid"))
+	w.reportVersion("0.50.0")
 	for i, c := range []struct {
 		graph, kind, message string
 		charged              bool
@@ -63,6 +65,40 @@ func TestOnlyARefusedFirstRequestIsReportedAsFree(t *testing.T) {
 		w.assign(ann, id).begin().end(jobs.Failed, "{}", events.ExecutionError(events.ExecutionErrorData{PromptID: id}), failure)
 		if got := w.paidFailures()[0]; !got.Paid || got.MayBeCharged != c.charged || strings.HasPrefix(got.Reason, "You may have been charged.") != c.charged {
 			t.Errorf("case %d, %q: %+v", i, c.message, got)
+		}
+	}
+}
+
+// reportVersion changes the ComfyUI version of the workshop's GPU.
+func (w *paidWorld) reportVersion(version string) {
+	var row models.Worker
+	w.machine.Models(func(t *models.Table) { row = t.Workers()[0] })
+	row.Version = version
+	w.do(&models.PutWorker{Worker: row})
+}
+
+func TestARefusalIsOnlyFreeOnAVersionThatWasRead(t *testing.T) {
+	w := openPaidWith(t, paidClass("Kling45TextToVideoNode", "comfy_api_nodes.nodes_kling")+paidClass("Wan", "comfy_api_nodes.nodes_wan"))
+	for i, c := range []struct {
+		version, class string
+		charged        bool
+	}{
+		{"0.33.0", "Paid", false},
+		{"0.33.0", "Wan", false},
+		{"0.50.0", "Paid", false},
+		{"0.50.0", "Wan", true},
+		{"0.50.0", "Kling45TextToVideoNode", true},
+		{"0.49.3", "Paid", true},
+		{"0.50.1", "Paid", true},
+		{"", "Paid", true},
+	} {
+		id := fmt.Sprint("job", i)
+		w.reportVersion(c.version)
+		w.post(ann, "/prompt", promptBody(id, strings.Replace(paidGraph, "Paid", c.class, 1), annsKey)).want(t, 200)
+		failure := &jobs.Failure{Type: "Exception", Message: jobs.Because(jobs.WhySays, "mello", jobs.Said("Payment Required: Please add credits."))}
+		w.assign(ann, id).begin().end(jobs.Failed, "{}", events.ExecutionError(events.ExecutionErrorData{PromptID: id}), failure)
+		if got := w.paidFailures()[0]; got.MayBeCharged != c.charged {
+			t.Errorf("%s on %q: %+v", c.class, c.version, got)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -96,10 +97,13 @@ func (t *tracer) linked(n *Node, names ...string) bool {
 }
 
 // switchClass matches nodes that run only one of their inputs, including those of node packs.
-var switchClass = regexp.MustCompile(`(?i)switch|if_?else`)
+var switchClass = regexp.MustCompile(`(?i)switch|if_?else|^BranchNode$`)
 
 // branch returns the input that a switch forwards, or nil if n is not a switch or chooses at run time.
 func (t *tracer) branch(n *Node) *Input {
+	if n.ClassType == "BranchNode" {
+		return t.namedBranch(n)
+	}
 	if n.ClassType != "ComfySwitchNode" && n.ClassType != "ComfySoftSwitchNode" {
 		return nil
 	}
@@ -115,6 +119,18 @@ func (t *tracer) branch(n *Node) *Input {
 	default:
 		return onFalse
 	}
+}
+
+// namedBranch is branch for a Branch node, which chooses one of its inputs by the name that the user gave it.
+func (t *tracer) namedBranch(n *Node) *Input {
+	var names struct {
+		List []string `json:"__value__"`
+	}
+	selector, in := t.constantAt(n, "branch"), t.input(n, "branch_names")
+	if selector.kind != kindString || in == nil || !t.spend(len(in.Raw)/64) || json.Unmarshal(in.Raw, &names) != nil {
+		return nil
+	}
+	return t.input(n, "autogrow.branch"+strconv.Itoa(slices.Index(names.List, selector.text)))
 }
 
 // source returns the node and output slot that feed in, looking through switches. The node is nil
@@ -202,7 +218,7 @@ func (t *tracer) activeInputs(n *Node) []*Input {
 		in := &n.Inputs[i]
 		switch {
 		case in.Link == nil:
-		case chosen != nil && in != chosen && in.Name != "switch":
+		case chosen != nil && in != chosen && in.Name != "switch" && in.Name != "branch":
 		case isLatentInput(in.Name):
 			latents = append(latents, in)
 		default:

@@ -2,6 +2,9 @@ package workflow
 
 import "slices"
 
+// EndLoop is the node type that closes a loop. Whatever feeds it runs with the loop, even if it leads to no output.
+const EndLoop = "EndLoop"
+
 // InputID names one input of one node.
 type InputID struct{ Node, Input string }
 
@@ -20,9 +23,18 @@ type Usage struct {
 func (g *Graph) Usage(outputs ...string) Usage {
 	t := newTracer(g)
 	u := Usage{Nodes: map[string]bool{}, Targets: map[InputID][]string{}, Operands: map[InputID][]string{}}
-	for _, output := range g.outputNodes(outputs) {
+	hasLoop := false
+	use := func(output *Node) {
 		for _, n := range t.walk(output, func(n *Node) bool { return !u.Nodes[n.ID] }) {
-			u.Nodes[n.ID] = true
+			u.Nodes[n.ID], hasLoop = true, hasLoop || n.ClassType == "StartLoop"
+		}
+	}
+	for _, output := range g.outputNodes(outputs) {
+		use(output)
+	}
+	for _, n := range g.Nodes {
+		if hasLoop && n.ClassType == EndLoop {
+			use(n)
 		}
 	}
 	for _, n := range g.Nodes {

@@ -6,7 +6,6 @@ package paidnodes
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
@@ -19,7 +18,7 @@ func isPaid(n *workflow.Node, info *workflow.ObjectInfo) bool {
 // outputNodes returns the nodes that ComfyUI runs a prompt for. A node of an unknown type may be one.
 func outputNodes(g *workflow.Graph, info *workflow.ObjectInfo) (ids []string) {
 	for _, n := range g.Nodes {
-		if class, known := info.Class(n.ClassType); !known || class.OutputNode {
+		if class, known := info.Class(n.ClassType); !known || class.OutputNode || n.ClassType == workflow.EndLoop {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -37,24 +36,6 @@ func Running(g *workflow.Graph, info *workflow.ObjectInfo, outputs []string) []*
 	}
 	used := g.Usage(outputs...).Nodes
 	return slices.DeleteFunc(paid, func(n *workflow.Node) bool { return !used[n.ID] })
-}
-
-// singlePurchase lists ComfyUI's modules whose nodes only poll and download after their one purchase, as of 0.33.
-// Others send further requests: Recraft buys each image of a batch, and MiniMax asks for its result's address.
-var singlePurchase = strings.Fields(`anthropic beeble bfl bria bytedance_llm elevenlabs gemini grok hitpaw hunyuan3d ideogram kling krea ltxv
-	luma magnific meshy openai openrouter pixverse quiver qwen reve runway sonilo sora sync_so tripo veo2
-	vidu wan wavespeed`)
-
-// BuysOnce reports whether these outputs are known to need only one purchase, which is the last request that isn't
-// a poll or a download.
-func BuysOnce(g *workflow.Graph, info *workflow.ObjectInfo, outputs []string) bool {
-	paid := Running(g, info, outputs)
-	if len(paid) != 1 || outputsList(upstream(g, paid[0].ID)[1:], info) {
-		return false
-	}
-	class, _ := info.Class(paid[0].ClassType)
-	module, isBuiltIn := strings.CutPrefix(class.PythonModule, "comfy_api_nodes.nodes_")
-	return isBuiltIn && slices.Contains(singlePurchase, module)
 }
 
 // upstream returns the given nodes and all that feed them, through both branches of a switch.

@@ -3,7 +3,6 @@ package paidnodes
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -53,7 +52,7 @@ func (p *Prices) Total(ctx context.Context, g *workflow.Graph, info *workflow.Ob
 		class, _ := info.Class(n.ClassType)
 		sources := upstream(g, n.ID)
 		f, known := formulaOf(class, n, constants)
-		if !known || outputsList(sources[1:], info) {
+		if !known || mayRepeat(sources[1:], info) {
 			total.Unknown = true
 			continue
 		}
@@ -64,17 +63,4 @@ func (p *Prices) Total(ctx context.Context, g *workflow.Graph, info *workflow.Ob
 		total.Reusable = total.Reusable || !changes && one.Max > 0
 	}
 	return total
-}
-
-// outputsList reports whether one of the nodes outputs a list. ComfyUI runs later nodes once for each item.
-func outputsList(nodes []*workflow.Node, info *workflow.ObjectInfo) bool {
-	for _, name := range (&workflow.Graph{Nodes: nodes}).Classes() {
-		var definition struct {
-			IsList []bool `json:"output_is_list"`
-		}
-		if class, known := info.Class(name); known && json.Unmarshal(class.Raw, &definition) == nil && slices.Contains(definition.IsList, true) {
-			return true
-		}
-	}
-	return false
 }

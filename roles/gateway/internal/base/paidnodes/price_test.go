@@ -16,7 +16,8 @@ import (
 
 const localClasses = `
 "Save": {"output_node": true}, "PrimitiveInt": {}, "Measure": {}, "Each": {"output_is_list": [true]},
-"PrimitiveString": {"input": {"required": {"value": ["STRING"]}}}, "ComfySwitchNode": {}, "NoBadge": {"api_node": true}`
+"PrimitiveString": {"input": {"required": {"value": ["STRING"]}}}, "ComfySwitchNode": {}, "BranchNode": {},
+"StartLoop": {}, "EndLoop": {"output_is_list": [true]}, "NoBadge": {"api_node": true}`
 
 func paidClass(name, expr string) string {
 	return fmt.Sprintf(`%q: {"api_node": true, "input": {"required": {"words": ["STRING"]}}, "price_badge": {"engine": "jsonata", "expr": %s, "depends_on": {
@@ -179,5 +180,38 @@ func TestTextsIncludeBothBranchesOfASwitchButNothingAfterThePaidNode(t *testing.
 	}, ","))
 	if got := fmt.Sprint(Texts(g, info)); got != "[{1 value} {2 value}]" {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestOnlyANodeThatRunsOnceHasAnExactPrice(t *testing.T) {
+	const kling = `"Paid": {"api_node": true, "python_module": "comfy_api_nodes.nodes_kling", "price_badge": {"engine": "jsonata", "expr": "{'usd': 1}"}},`
+	start, end := node(2, "StartLoop", ""), node(3, "EndLoop", `"output_value": ["1", 0]`)
+	saved := func(id int) string { return node(9, "Save", fmt.Sprintf(`"in": ["%d", 0]`, id)) }
+	for name, c := range map[string]struct {
+		nodes []string
+		once  bool
+	}{
+		"in a loop":        {[]string{start, node(1, "Paid", `"seed": ["2", 0]`), end, saved(3)}, false},
+		"deep in a loop":   {[]string{start, node(4, "Measure", `"in": ["2", 0]`), node(1, "Paid", `"in": ["4", 0]`), end, saved(3)}, false},
+		"in a pack's loop": {[]string{node(2, "easy forLoopStart", ""), node(1, "Paid", `"seed": ["2", 0]`), saved(1)}, false},
+		"only feeding the next iteration": {[]string{
+			start, node(1, "Paid", `"in": ["2", 4]`), saved(2), node(3, "EndLoop", `"next_iteration_value": ["1", 0], "terminations.termination0": ["9", 0]`),
+		}, false},
+		"before a loop": {[]string{
+			node(1, "Paid", ""), node(2, "StartLoop", `"initial_iteration_value": ["1", 0]`), node(3, "EndLoop", `"output_value": ["2", 4]`), saved(3),
+		}, true},
+		"one of two branches": {[]string{
+			node(1, "Paid", ""), node(2, "Paid", ""), saved(3),
+			node(3, "BranchNode", `"autogrow.branch0": ["1", 0], "autogrow.branch1": ["2", 0], "branch": "b", "branch_names": {"__value__": ["a", "b"]}`),
+		}, true},
+	} {
+		g, info := parse(t, kling, strings.Join(c.nodes, ","))
+		want := map[bool]Price{true: exactly(1), false: unknown}[c.once]
+		if got := NewPrices().Total(t.Context(), g, info, Running(g, info, []string{"9"}), []string{"1", "2"}); !cmp.Equal(got, want) {
+			t.Errorf("%s: the price is %+v, want %+v", name, got, want)
+		}
+		if got := BuysOnce(g, info, []string{"9"}, "0.50.0"); got != c.once {
+			t.Errorf("%s: BuysOnce is %t", name, got)
+		}
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"regexp"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/paidnodes"
 )
@@ -24,7 +26,19 @@ func (h *Handler) mayBeCharged(ctx context.Context, j *jobs.Job) bool {
 		return true
 	}
 	graph, err := workflow.ParseGraph(entry.Prompt.Prompt)
-	return err != nil || !paidnodes.BuysOnce(graph, h.Submissions.Known.Info(), entry.Prompt.Outputs)
+	return err != nil || !paidnodes.BuysOnce(graph, h.Submissions.Known.Info(), entry.Prompt.Outputs, h.comfyUIVersion(j.Worker))
+}
+
+// comfyUIVersion returns the version that a worker last reported, or "" if it has been removed.
+func (h *Handler) comfyUIVersion(id cluster.WorkerID) (version string) {
+	h.Tables.Models(func(t *models.Table) {
+		for _, w := range t.Workers() {
+			if w.ID == id {
+				version = w.Version
+			}
+		}
+	})
+	return version
 }
 
 // paidJobStoppedByStaff reports whether a job's owner may have paid for nothing without knowing it.
