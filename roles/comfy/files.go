@@ -50,6 +50,9 @@ func OutputFiles(raw json.RawMessage) ([]OutputFile, error) {
 	return out, err
 }
 
+// IsInput reports whether a node only shows a file that the job was given, as Load Video does since ComfyUI 0.35.
+func (f OutputFile) IsInput() bool { return f.Item.Type == "input" }
+
 // RewriteOutputFiles replaces the files of an output by what fn returns. The
 // three names are changed and the members that tell a path on the server's
 // machine are left out; what else an item carries (format, frame rate) and all

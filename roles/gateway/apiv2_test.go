@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy/events"
 )
 
 // assetID is what the API v2 calls a file that workflows call so.
@@ -58,7 +60,8 @@ func TestComfysOwnSDK(t *testing.T) {
 
 	s := w.assign(ann, job.ID).begin()
 	w.do(&files.PutOutputs{User: ann, Prompt: job.ID, Worker: "gpu/0", Epoch: 1, Outputs: []files.NewOutput{{Item: "9/images/0", Area: files.Output, Name: "x_00001_.png", Ref: w.put([]byte("made")), Size: 4}}})
-	s.done("x_00001_.png")
+	s.end(jobs.Done, `{"1":{"images":[{"filename":"a.png","subfolder":"shots","type":"input"}]},`+ // A loader's preview is no output.
+		`"9":{"images":[{"filename":"x_00001_.png","subfolder":"","type":"output"}]}}`, events.ExecutionSuccess(job.ID, 2), nil)
 	w.get(ann, job.URLs.Self).want(t, 200).json(t, &job)
 	if job.Status != "succeeded" || len(job.Outputs) != 1 || job.Outputs[0].Type != "image" {
 		t.Fatalf("it ended as %+v", job)

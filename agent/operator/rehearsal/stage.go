@@ -302,7 +302,7 @@ func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (opera
 	var results []files.File
 	for _, node := range entry.Outputs {
 		all, _ := comfy.OutputFiles(node.Value) // a text has none
-		for _, f := range all {
+		for _, f := range slices.DeleteFunc(all, comfy.OutputFile.IsInput) {
 			file, _ := s.Gateway.Media().UserFile(j.ID.User, path.Join(f.Item.Subfolder, f.Item.Filename)+" ["+f.Item.Type+"]")
 			results = append(results, file)
 			played, bad := s.play(ctx, j.ID.User, file)

@@ -16,7 +16,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway"
 )
 
-const videoHistory = `{"prompt":[1,"p",{},{},["9"]],"outputs":{"9":{"images":[{"filename":"LTX_00001_.mp4","subfolder":"","type":"output"}]}},` +
+const videoHistory = `{"prompt":[1,"p",{},{},["9"]],"outputs":{"1":{"images":[{"filename":"footage.mp4","subfolder":"","type":"input"}]},"9":{"images":[{"filename":"LTX_00001_.mp4","subfolder":"","type":"output"}]}},` +
 	`"status":{"status_str":"success","completed":true,"messages":[]},"meta":{}}`
 
 // Two GPUs make the same video, so both jobs list one file. The second job ends before the first

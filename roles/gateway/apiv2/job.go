@@ -2,6 +2,7 @@ package apiv2
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -129,7 +130,7 @@ func (a *API) told(ctx context.Context, p place, j *jobs.Job) (*job, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, one := range made {
+		for _, one := range slices.DeleteFunc(made, comfy.OutputFile.IsInput) {
 			if f, ok := a.find(j.ID.User, files.Place{Area: files.Area(one.Item.Type), Subfolder: one.Item.Subfolder, Name: one.Item.Filename}); ok {
 				out.Outputs = append(out.Outputs, output{node.Key, f.Place.Name, kind(f.Place.Name), told(p, f), j.ID.Prompt})
 			}
