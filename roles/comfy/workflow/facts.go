@@ -180,7 +180,7 @@ func (t *tracer) modelNames(nodes []*Node) []string {
 			loaders = append(loaders, n)
 		}
 	}
-	return (&Graph{Nodes: loaders}).Models()
+	return t.loadedModels(loaders)
 }
 
 func appendDistinct(list []string, s string) []string {

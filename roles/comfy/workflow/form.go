@@ -49,7 +49,7 @@ func appendModels(out []string, raw json.RawMessage, depth int) []string {
 	case first == '{':
 		fields, _ := rawjson.ParseObject(raw)
 		for _, f := range fields {
-			if string(f.Value) == "false" && slices.Contains([]string{"on", "enabled", "active"}, f.Key) {
+			if string(f.Value) == "false" && slices.Contains(switchNames, f.Key) {
 				return out
 			}
 			values = append(values, f.Value)

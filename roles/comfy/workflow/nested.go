@@ -17,8 +17,19 @@ func InputKey(name string) string {
 	if !strings.Contains(name, ".") {
 		return name
 	}
-	isRow := func(part string) bool { return part != "" && strings.Trim(part, "0123456789") == "" }
 	return strings.Join(slices.DeleteFunc(strings.Split(name, "."), isRow), ".")
+}
+
+func isRow(part string) bool { return part != "" && strings.Trim(part, "0123456789") == "" }
+
+// RowOf returns the field and the row number, from 1, of an input such as "loras.0.strength". The row is 0 for any other input.
+func RowOf(name string) (field string, row int) {
+	parts := strings.Split(name, ".")
+	if len(parts) < 3 || !isRow(parts[len(parts)-2]) {
+		return name, 0
+	}
+	index, _ := strconv.ParseInt(parts[len(parts)-2], 10, 16) // A larger number is capped.
+	return leafName(name), int(index) + 1
 }
 
 // AllInputs returns Inputs, followed by the inputs that are declared inside them at any depth.

@@ -230,7 +230,7 @@ func (tr *tracer) licences(g *workflow.Graph, entry *comfy.HistoryEntry, node st
 			}
 		}
 	}
-	for _, name := range (&workflow.Graph{Nodes: upstream(g, outputs...)}).Models() {
+	for _, name := range g.LoadedModels(upstream(g, outputs...)) {
 		model := tr.catalogue.Loaded(tr.call.User, name)
 		licence := model.KnownLicence()
 		if replaced[path.Base(name)] {

@@ -150,7 +150,7 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 		raw := workflowOf(entry)
 		j := job{size: int64(len(raw)), sum: checksum(raw), used: slices.Sorted(maps.Keys(entry.Used.Inputs)), refs: entry.Used.Inputs}
 		if graph, err := workflow.ParseGraph(entry.Prompt.Prompt); err == nil {
-			j.models, j.isCut, j.latents = graph.Models(), stages.IsCut(entry.Prompt.Prompt), stages.Latents(graph)
+			j.models, j.isCut, j.latents = graph.LoadedModels(graph.Nodes), stages.IsCut(entry.Prompt.Prompt), stages.Latents(graph)
 		}
 		// Bypassed nodes name files that the job did not load, and earlier releases recorded none.
 		unused := 0

@@ -32,14 +32,14 @@ func labelsOf(g *workflow.Graph, entry *comfy.HistoryEntry, outputs []string) (l
 		l.savedAs = strings.Clone(cluster.Plain(hint.Name, maxLabelBytes))
 	}
 	used, reported := g.Usage(outputs...).Nodes, entry.Used.UnappliedLoRAs
-	var loaders workflow.Graph
+	var loaders []*workflow.Node
 	for _, n := range g.Nodes {
 		if used[n.ID] && (strings.Contains(strings.ToLower(n.ClassType), "lora") || reported[n.ID] != nil) {
-			loaders.Nodes = append(loaders.Nodes, n)
+			loaders = append(loaders, n)
 		}
 	}
-	l.loras, l.unapplied = loaders.Models(), map[string]string{}
-	for _, n := range loaders.Nodes {
+	l.loras, l.unapplied = g.LoadedModels(loaders), map[string]string{}
+	for _, n := range loaders {
 		for _, name := range l.loras {
 			if part := reported[n.ID][path.Base(name)]; part == "all" || part == "most" {
 				l.unapplied[name] = part

@@ -147,6 +147,9 @@ func (g *formGraph) assignRoles(size *workflow.SizeProbe) {
 			label = f.Label
 		case label == "":
 			label = append(g.names(*f), "value")[0]
+			if _, row := workflow.RowOf(f.Widget); row > 0 && f.control.Label == "" {
+				label = fmt.Sprintf("%s %d", label, row)
+			}
 		}
 		f.Label = capitalise(label)
 		if f.Role == "" {

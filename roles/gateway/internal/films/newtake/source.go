@@ -3,6 +3,7 @@ package newtake
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -350,6 +351,7 @@ func (src *source) completeFields() {
 			src.others = append(src.others, src.settingField(one))
 		}
 	}
+	src.addRowSwitches(used, covered)
 	for _, list := range [][]field{src.fields, src.others} {
 		for i := range list {
 			f, at := &list[i], len(settings)
@@ -366,6 +368,22 @@ func (src *source) completeFields() {
 			}
 			if spec := src.spec(inputID(f.Targets[0])); f.Kind == templates.KindChoice && spec.Options != nil {
 				f.Choices = choicesOf(spec)
+			}
+		}
+	}
+}
+
+// addRowSwitches adds the switches that the form lacks in rows such as a LoRA stack's. A row's other settings do
+// nothing while it is off.
+func (src *source) addRowSwitches(used map[string]bool, covered map[workflow.InputID]bool) {
+	for _, n := range src.graph.Nodes {
+		for _, in := range n.Inputs {
+			id := workflow.InputID{Node: n.ID, Input: in.Name}
+			if _, row := workflow.RowOf(in.Name); row == 0 || in.Link != nil || !used[n.ID] || covered[id] || len(src.others) >= maxFields {
+				continue
+			}
+			if src.spec(id).Type == "BOOLEAN" && src.canChange(id) {
+				src.others = append(src.others, src.inputField(id, in.Name, cmp.Or(n.Title, n.ClassType)))
 			}
 		}
 	}
@@ -455,6 +473,9 @@ func (src *source) settingField(s setting) field {
 // inputField describes a literal input of the prompt that has no field in the form.
 func (src *source) inputField(id workflow.InputID, label, nodeName string) field {
 	value, spec := literal(src.graph, id), src.spec(id)
+	if name, row := workflow.RowOf(id.Input); row > 0 {
+		label = fmt.Sprintf("%s %d", strings.ReplaceAll(name, "_", " "), row)
+	}
 	f := templates.Field{
 		Node: id.Node, Widget: id.Input, Label: capitalise(label), NodeName: cluster.Clip(nodeName, 100), Kind: templates.KindText,
 		Value: rawjson.Scalar(value), Targets: []saved.Target{{Node: id.Node, Input: id.Input}},
@@ -462,6 +483,8 @@ func (src *source) inputField(id workflow.InputID, label, nodeName string) field
 	switch _, isNumber := number(value); {
 	case spec.Type == workflow.TypeCombo:
 		f.Kind, f.Choices = templates.KindChoice, choicesOf(spec)
+	case spec.Type == "BOOLEAN":
+		f.Kind = templates.KindBoolean
 	case spec.Type == "INT":
 		f.Kind = templates.KindInteger
 	case isNumber:

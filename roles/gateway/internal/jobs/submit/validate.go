@@ -46,6 +46,9 @@ func (s *Service) validate(user cluster.User, req *comfy.PromptRequest) (checked
 	if name := missingSource(graph, outputs, owns); refusal == nil && name != "" {
 		return checked{}, cluster.Errorf(cluster.Invalid, "This workflow uses %.200s, which is no longer among your files. Record, capture or upload it again.", name)
 	}
+	if refusal == nil && waitsForChat(graph, outputs) {
+		return checked{}, errChat
+	}
 	if refusal == nil && !doc.Workspaces { // a workspace holds nobody else's files, and other workers check again
 		refusal = validation.Trespasses(req, graph, info, owns)
 	}
@@ -57,6 +60,18 @@ func (s *Service) validate(user cluster.User, req *comfy.PromptRequest) (checked
 		return checked{}, roomError(err)
 	}
 	return checked{graph, info, doc, outputs, nodeErrors}, nil
+}
+
+var errChat = cluster.Errorf(cluster.Invalid, "Chat isn't available in the workshop, because its Chat Input node would keep a shared GPU waiting for your message. "+
+	"Remove Chat Input, type your message into Generate Text, and show the answer with Preview as Text.")
+
+// waitsForChat reports whether these outputs need the only built-in node that waits for a request from the browser.
+func waitsForChat(graph *workflow.Graph, outputs []string) bool {
+	if !slices.Contains(graph.Classes(), "ChatInput") {
+		return false
+	}
+	used := graph.Usage(outputs...).Nodes
+	return slices.ContainsFunc(graph.Nodes, func(n *workflow.Node) bool { return n.ClassType == "ChatInput" && used[n.ID] })
 }
 
 // checks are what a workflow is held against. While this gateway does not know
