@@ -3,6 +3,7 @@ package backups
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -111,11 +112,11 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 	if found.Bucket() {
 		address, bucket := found.Address()
 		result.Values = connections.Values{"address": address, "bucket": bucket}
-		switch {
-		case len(found.Spec) > len(entered.Spec):
-			notes = append(notes, "The bucket is in the EU jurisdiction, so .eu is added to its address.")
-		case len(found.Spec) < len(entered.Spec):
-			notes = append(notes, "The bucket isn't in the EU jurisdiction, so .eu is removed from its address.")
+		switch was, is := entered.Jurisdiction(), found.Jurisdiction(); {
+		case is != was && is != "":
+			notes = append(notes, fmt.Sprintf("The bucket is in the %s jurisdiction, so .%s is added to its address.", strings.ToUpper(is), is))
+		case is != was:
+			notes = append(notes, fmt.Sprintf("The bucket isn't in the %s jurisdiction, so .%s is removed from its address.", strings.ToUpper(was), was))
 		}
 		if backup.IsDistant(ctx, found) {
 			warnings = append(warnings, "Warning: the bucket responds slowly, so it may be far from your server. Backups, restores and files moved there will be slow. Consider a new bucket in a location near the server.")

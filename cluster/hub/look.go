@@ -21,7 +21,8 @@ const (
 	maxAnswer   = 4 << 20 // bytes read from an API
 )
 
-var commit = regexp.MustCompile(`^[0-9a-f]{40}$`)
+// commit matches a full commit ID of any hash function, but no abbreviation.
+var commit = regexp.MustCompile(`^[0-9a-f]{40,128}$`)
 
 // Look learns a file's size; a hub also tells digest, commit and licence (the headers are those that
 // huggingface_hub's file_download.py reads). With an error there may still be a licence: a gated model's

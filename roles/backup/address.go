@@ -100,20 +100,18 @@ func splitAddress(address string) (endpoint, path string, err error) {
 	}
 	labels := strings.Split(host, ".")
 	if host == "dash.cloudflare.com" { // ACCOUNT/r2/JURISDICTION/buckets/BUCKET/TAB
-		page, rest, _ := strings.Cut(path, "/buckets/")
+		page, rest, isBucket := strings.Cut(path, "/buckets/")
 		labels = strings.Split(page, "/")
+		if isBucket && len(labels) == 3 && labels[2] != "default" {
+			labels = []string{account, labels[2], "r2"}
+		}
 		path, _, _ = strings.Cut(rest, "/")
 	} else if labels[0] == "catalog" { // ACCOUNT/BUCKET
 		_, path, _ = strings.Cut(path, "/")
 	} else if slices.Index(labels, account) == 1 { // BUCKET.ACCOUNT.r2...
 		path = strings.Trim(labels[0]+"/"+path, "/")
 	}
-	for _, jurisdiction := range []string{"eu", "fedramp"} {
-		if slices.Contains(labels, jurisdiction) {
-			return "https://" + account + "." + jurisdiction + r2Domain, path, nil
-		}
-	}
-	return "https://" + account + r2Domain, path, nil
+	return "https://" + r2HostOf(account, labels), path, nil
 }
 
 // Address returns a bucket's scheme and host, and its name with any folder.
@@ -122,20 +120,35 @@ func (t Target) Address() (endpoint, bucket string) {
 	return scheme + "://" + t.host, strings.TrimSuffix(t.bucket+"/"+t.prefix, "/")
 }
 
-// otherJurisdiction adds .eu to an R2 address, or removes it. R2 only serves a bucket at the
-// address of its own jurisdiction.
-func (t Target) otherJurisdiction() (other Target, ok bool) {
-	account, rest, _ := strings.Cut(t.host, ".")
-	rest, inEU := strings.CutPrefix(rest, "eu.")
-	if domain, _, _ := strings.Cut("."+rest, ":"); domain != r2Domain && domain != localR2Domain {
-		return t, false
+// Jurisdiction returns that of an R2 address, such as "eu". It is "" for the default one, or another provider.
+func (t Target) Jurisdiction() string {
+	if labels := strings.Split(t.host, "."); len(labels) > 2 && labels[2] == "r2" {
+		return labels[1]
 	}
-	if !inEU {
-		account += ".eu"
+	return ""
+}
+
+// findJurisdiction calls try with t and then, while the bucket is missing, with the same account in R2's other
+// public jurisdictions. R2 only serves a bucket at the address of its own.
+func findJurisdiction[T any](t Target, try func(Target) (T, error)) (Target, T, error) {
+	result, err := try(t)
+	account, domain, _ := strings.Cut(t.host, ".")
+	domain = "." + strings.TrimPrefix(domain, t.Jurisdiction()+".")
+	if name, _, _ := strings.Cut(domain, ":"); !isBucketMissing(err) || name != r2Domain && name != localR2Domain {
+		return t, result, err
 	}
-	host := account + "." + rest
-	t.Spec, t.host = strings.Replace(t.Spec, t.host, host, 1), host
-	return t, true
+	for _, jurisdiction := range []string{"", ".eu", ".us"} {
+		other := t
+		other.host = account + jurisdiction + domain
+		if other.host == t.host {
+			continue
+		}
+		other.Spec = strings.Replace(t.Spec, t.host, other.host, 1)
+		if found, err := try(other); !isBucketMissing(err) {
+			return other, found, err
+		}
+	}
+	return t, result, err
 }
 
 // dialLocalhost connects to a name under .localhost without asking a resolver (RFC 6761, 6.3).

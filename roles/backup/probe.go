@@ -23,18 +23,12 @@ import (
 const probeTimeout = 25 * time.Second
 
 // Probe checks that the workshop can back up to t, by writing, reading and deleting a small object.
-// It returns the target that worked, which for R2 may be in the other jurisdiction, and whether that
+// It returns the target that worked, which for R2 may be in another jurisdiction, and whether that
 // already belongs to the workshop under one of the given IDs.
 func Probe(ctx context.Context, t Target, ids ...string) (found Target, used bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	used, err = probe(ctx, t, ids)
-	if other, ok := t.otherJurisdiction(); ok && isBucketMissing(err) {
-		if otherUsed, otherErr := probe(ctx, other, ids); !isBucketMissing(otherErr) {
-			return other, otherUsed, otherErr
-		}
-	}
-	return t, used, err
+	return findJurisdiction(t, func(t Target) (bool, error) { return probe(ctx, t, ids) })
 }
 
 func probe(ctx context.Context, t Target, ids []string) (used bool, err error) {

@@ -17,6 +17,7 @@ const accountID = "0123456789abcdef0123456789abcdef"
 
 func TestBucketTargetReadsWhatCloudflareShows(t *testing.T) {
 	const usual, eu = "https://" + accountID + ".r2.cloudflarestorage.com", "https://" + accountID + ".eu.r2.cloudflarestorage.com"
+	in := func(jurisdiction string) string { return strings.Replace(eu, ".eu.", "."+jurisdiction+".", 1) }
 	for _, c := range []struct{ address, bucket, want string }{
 		{usual, "films", usual + "/films/"},
 		{usual + "/", "films/", usual + "/films/"},
@@ -32,6 +33,12 @@ func TestBucketTargetReadsWhatCloudflareShows(t *testing.T) {
 		{"https://dash.cloudflare.com/" + accountID + "/r2/eu/buckets/films/settings", "", eu + "/films/"},
 		{"https://dash.cloudflare.com/" + accountID + "/r2/default/buckets/films?prefix=a", "", usual + "/films/"},
 		{"https://dash.cloudflare.com/" + accountID + "/r2/overview", "films", usual + "/films/"},
+		{in("us") + "/films", "", in("us") + "/films/"},
+		{usual + ".us/films", "", in("us") + "/films/"},
+		{"https://films." + in("atlantis")[8:], "", in("atlantis") + "/films/"},
+		{"https://dash.cloudflare.com/" + accountID + "/r2/atlantis/buckets/films", "", in("atlantis") + "/films/"},
+		{"https://dash.cloudflare.com/" + accountID + "/r2/example.org/buckets/films", "", usual + "/films/"},
+		{usual + ".example.org", "films", usual + "/films/"},
 		{"s3.example.org:9000", "films", "https://s3.example.org:9000/films/"},
 
 		{usual, "", "Enter the bucket's name"},
@@ -55,7 +62,7 @@ func TestBucketTargetReadsWhatCloudflareShows(t *testing.T) {
 }
 
 func TestAcceptedAddressesAreStable(t *testing.T) {
-	pieces := []string{"https://", "s3:", accountID, ".eu", ".r2.cloudflarestorage.com", "dash.cloudflare.com", "/", "/films", "/buckets/", "a.org", "?", "#", "%2f", " ", ":1", ","}
+	pieces := []string{"https://", "s3:", accountID, ".eu", ".atlantis", "/r2/us", ".r2.cloudflarestorage.com", "dash.cloudflare.com", "/", "/films", "/buckets/", "a.org", "?", "#", "%2f", " ", ":1", ","}
 	random, accepted := rand.New(rand.NewPCG(1, 2)), 0
 	for range 20_000 {
 		var address strings.Builder
@@ -119,6 +126,21 @@ func TestProbeNamesTheCause(t *testing.T) {
 				t.Errorf("the probe left %v", left)
 			}
 		})
+	}
+}
+
+func TestProbeFindsABucketInTheUS(t *testing.T) {
+	a := (&s3test.Account{US: true}).Start(t)
+	us := strings.Replace(a.Address(true), ".eu.", ".us.", 1)
+	for _, address := range []string{us, a.Address(false), a.Address(true)} {
+		target, err := backup.BucketTarget(address, a.Bucket, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found, _, err := backup.Probe(t.Context(), target.With(backup.Keys{ID: a.KeyID, Secret: a.Secret}), "ours")
+		if err != nil || found.Spec != "s3:"+us+"/films" || found.Jurisdiction() != "us" {
+			t.Errorf("%s: got %s, %v", address, found.Spec, err)
+		}
 	}
 }
 

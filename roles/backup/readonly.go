@@ -21,12 +21,7 @@ func ListReadOnly(ctx context.Context, t Target) (*ReadOnlyBucket, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	t.retryDelay /= 8
-	b, err := listReadOnly(ctx, t)
-	if other, ok := t.otherJurisdiction(); ok && isBucketMissing(err) {
-		if b, err := listReadOnly(ctx, other); !isBucketMissing(err) {
-			return b, err
-		}
-	}
+	_, b, err := findJurisdiction(t, func(t Target) (*ReadOnlyBucket, error) { return listReadOnly(ctx, t) })
 	return b, err
 }
 

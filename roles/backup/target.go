@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -114,30 +116,38 @@ func isLoopback(host string) bool {
 
 const r2Domain = ".r2.cloudflarestorage.com"
 
+// knownJurisdictions are recognised even in the wrong part of an address. Any other must follow the account ID.
+var knownJurisdictions = []string{"eu", "us", "fedramp"}
+
+var jurisdictionName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,30}$`)
+
 // r2Host mends a host that was meant to be Cloudflare R2's. The predecessor's
 // notes had the region behind the domain, and uploads to it failed in silence.
 func r2Host(host string) (right string, wrong bool) {
 	if !strings.Contains(host, "cloudflarestorage") {
 		return host, false
 	}
-	labels := strings.Split(strings.TrimSuffix(host, "."), ".")
-	var account, region string
+	labels, account := strings.Split(host, "."), accountID.FindString(host)
 	for _, l := range labels {
-		switch l {
-		case "r2", "cloudflarestorage", "com":
-		case "eu", "fedramp":
-			region = "." + l
-		default:
-			if account == "" {
-				account = l
-			}
+		if !slices.Contains(knownJurisdictions, l) && !slices.Contains([]string{"r2", "cloudflarestorage", "com"}, l) {
+			account = cmp.Or(account, l)
 		}
 	}
-	if account == "" {
-		account = "ACCOUNT"
-	}
-	right = account + region + r2Domain
+	right = r2HostOf(cmp.Or(account, "ACCOUNT"), labels)
 	return right, right != host
+}
+
+// r2HostOf returns an account's host in the jurisdiction that the labels of another host name.
+func r2HostOf(account string, labels []string) string {
+	if at := slices.Index(labels, "r2"); at >= 2 && labels[at-2] == account && jurisdictionName.MatchString(labels[at-1]) {
+		return account + "." + labels[at-1] + r2Domain
+	}
+	for _, jurisdiction := range knownJurisdictions {
+		if slices.Contains(labels, jurisdiction) {
+			return account + "." + jurisdiction + r2Domain
+		}
+	}
+	return account + r2Domain
 }
 
 // shelf opens the target.

@@ -33,6 +33,8 @@ func TestUploadsToR2FailedInSilence(t *testing.T) {
 	}
 	for spec, place := range map[string]string{
 		"s3:https://acct.eu.r2.cloudflarestorage.com/films":        "https://acct.eu.r2.cloudflarestorage.com/films/",
+		"s3:https://acct.us.r2.cloudflarestorage.com/films":        "https://acct.us.r2.cloudflarestorage.com/films/",
+		"s3:https://acct.atlantis.r2.cloudflarestorage.com/films":  "https://acct.atlantis.r2.cloudflarestorage.com/films/",
 		"s3:https://acct.r2.cloudflarestorage.com/films/2026/may/": "https://acct.r2.cloudflarestorage.com/films/2026/may/",
 		"s3:http://127.0.0.1:9000/films":                           "http://127.0.0.1:9000/films/",
 		"dir:/mnt/backup/":                                         "/mnt/backup",

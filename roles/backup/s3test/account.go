@@ -20,6 +20,7 @@ type Account struct {
 	Bucket, KeyID, Secret string // Start fills in those that are empty
 
 	EU       bool          // the bucket is in the EU jurisdiction
+	US       bool          // or in that of the US
 	ReadOnly bool          // the token has the Object Read permission
 	Scoped   bool          // the token applies to this bucket only, so others are denied instead of missing
 	Skew     time.Duration // of Cloudflare's clock from this machine's
@@ -74,7 +75,7 @@ func (a *Account) refusal(r *http.Request) (status int, code, message string) {
 	}
 	signed, _ := time.Parse("20060102T150405Z", date) // A missing date is too far off.
 	bucket, _, _ := strings.Cut(r.URL.Path[1:], "/")
-	found := bucket == a.Bucket && strings.Contains(r.Host, ".eu.") == a.EU
+	found := bucket == a.Bucket && strings.Contains(r.Host, ".eu.") == a.EU && strings.Contains(r.Host, ".us.") == a.US
 	switch {
 	case auth != nil && len(auth[1]) != 32:
 		return http.StatusBadRequest, "InvalidArgument", fmt.Sprintf("Credential access key has length %d, should be 32", len(auth[1]))
