@@ -46,6 +46,9 @@ const faultUnchecked fault = "unchecked"
 // faultSlowDriver marks a driver check that timed out. It counts as unchecked.
 const faultSlowDriver fault = "slow-driver"
 
+// faultFastKernelsOff marks a driver or PyTorch with which ComfyUI works, but slowly.
+const faultFastKernelsOff fault = "fast-kernels-off"
+
 func unchecked(format string, args ...any) []sign { return ill(faultUnchecked, format, args...) }
 
 // faultKinds maps the codes that machines of every release send.
@@ -94,6 +97,7 @@ func faultKinds() map[fault]*condition.Kind {
 		faultUnchecked:        condition.CheckSkipped,
 		faultUnreached:        condition.AddressUnconfirmed,
 		faultSlowDriver:       condition.DriverSlow,
+		faultFastKernelsOff:   condition.FastKernelsOff,
 		faultUnprotected:      condition.WakeUnprotected,
 	}
 }

@@ -31,6 +31,9 @@ import (
 
 var torchCUDA = regexp.MustCompile(`(?m)^cuda\b.*= *'(\d+)\.`)
 
+// fastKernelsCUDA is the version below which ComfyUI's comfy/quant_ops.py turns off its optimised kernels.
+const fastKernelsCUDA = 13
+
 // driver reads the cards, and holds the driver against the CUDA for which each PyTorch here was built.
 func (p *patient) driver(ctx context.Context) []sign {
 	if !p.Starts() || p.OnCPU() || runtime.GOOS == "darwin" {
@@ -55,15 +58,23 @@ func (p *patient) driver(ctx context.Context) []sign {
 	_, _ = fmt.Sscanf(driver, "CUDA %d", &can) // else it is not known
 	out := well("%s, %s", driver, english.Plural(len(cards), "GPU", ""))
 	all, _ := filepath.Glob(filepath.Join(cmp.Or(p.ComfyUIDir, filepath.Join(p.Rooms(), "software", "comfyui-*")), "*venv/lib/*/site-packages/torch/version.py"))
+	newest := 0 // An earlier installation may remain beside the one in use.
 	for _, file := range all {
 		raw, _ := os.ReadFile(file)
 		if m := torchCUDA.FindSubmatch(raw); m != nil {
-			if needs, _ := strconv.Atoi(string(m[1])); needs > can {
-				out = ill("driver", "the driver supports up to %s, but the installed PyTorch needs CUDA %d", driver, needs)
-			} else if can == math.MaxInt {
-				out = unchecked("could not check whether the driver supports CUDA %d, which the installed PyTorch needs", needs)
-			}
+			needs, _ := strconv.Atoi(string(m[1]))
+			newest = max(newest, needs)
 		}
+	}
+	switch {
+	case newest > can:
+		out = ill("driver", "the driver supports up to %s, but the installed PyTorch needs CUDA %d", driver, newest)
+	case can < fastKernelsCUDA:
+		out = ill(faultFastKernelsOff, "the driver supports up to %s, but ComfyUI's fast kernels need CUDA %d", driver, fastKernelsCUDA)
+	case newest > 0 && newest < fastKernelsCUDA:
+		out = ill(faultFastKernelsOff, "the installed PyTorch is for CUDA %d, but ComfyUI's fast kernels need CUDA %d", newest, fastKernelsCUDA)
+	case newest > 0 && can == math.MaxInt:
+		out = unchecked("could not check whether the driver supports CUDA %d, which the installed PyTorch needs", newest)
 	}
 	for _, c := range cards {
 		s := sign{Check: "VRAM", What: fmt.Sprintf("%s: %d of %d GB free", c.Name, c.Free/1e9, c.Total/1e9)}

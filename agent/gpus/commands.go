@@ -320,7 +320,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	if leave != nil {
 		out = append(out, reports.Wrong{Kind: reports.WrongLeaves, Text: leave.why})
 	}
-	out = append(out, f.gpuCheckProblems()...)
+	out = append(out, gpuCheckProblems(f.gpuChecks())...)
 	out = append(out, f.stallProblems()...)
 	out = append(out, f.localModelsProblems()...)
 	out = append(out, f.secondCopyProblems()...)

@@ -63,8 +63,11 @@ func reportedCheck(id cluster.WorkerID, state comfyui.State) operations.GPUCheck
 }
 
 // gpuCheckProblems reports failed checks, and the warnings of those that passed.
-func (f *Fleet) gpuCheckProblems() (out []reports.Wrong) {
-	for _, c := range f.gpuChecks() {
+func gpuCheckProblems(checks []operations.GPUCheck) (out []reports.Wrong) {
+	if slices.ContainsFunc(checks, func(c operations.GPUCheck) bool { return c.FastKernels == operations.FastKernelsOff }) {
+		out = append(out, reports.Wrong{Kind: reports.WrongFastKernelsOff}) // The machine's GPUs share a driver and PyTorch.
+	}
+	for _, c := range checks {
 		switch id := cluster.WorkerID(c.Worker); {
 		case c.State == operations.GPUCheckFailed:
 			out = append(out, reports.Wrong{Kind: reports.WrongGPUCheck, Worker: id, Text: c.Cause + " " + c.Fix})

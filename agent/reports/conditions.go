@@ -108,6 +108,8 @@ func (r *Report) fault(w Wrong, label string, now time.Time) (status.Problem, bo
 		kind, a.Detail = condition.GPUCheckFailed, fmt.Sprintf("GPU %s failed its check and takes no jobs", w.Worker)
 	case WrongGPUWarning:
 		kind, a.Detail = condition.GPUCheckWarning, fmt.Sprintf("GPU %s passed its check with a warning", w.Worker)
+	case WrongFastKernelsOff:
+		kind, a.Detail = condition.FastKernelsOff, "ComfyUI started without its fast kernels, so renders are slower"
 	case WrongCacheFault:
 		kind, a.Detail = condition.CacheUnisolated, fmt.Sprintf("GPU %s restarts ComfyUI between participants, because it can't keep their cached results apart", w.Worker)
 	case WrongFramesUnlimited:

@@ -189,6 +189,7 @@ const (
 
 	WrongKeyExposed      wrongKind = "key-exposed"
 	WrongFramesUnlimited wrongKind = "frames-unlimited"
+	WrongFastKernelsOff  wrongKind = "fast-kernels-off"
 	WrongDiskFull        wrongKind = "disk-full"
 	WrongResultsWaiting  wrongKind = "results-waiting"
 	WrongResultsExpiring wrongKind = "results-expiring" // likewise, on a machine with a shutdown command

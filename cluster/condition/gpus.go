@@ -133,6 +133,13 @@ var (
 		Advice:  "Use a machine whose system image includes the NVIDIA driver for CUDA 13.",
 		Admin:   cure.Driver, Button: viewMachine,
 	})
+	FastKernelsOff = declare(Kind{
+		Code: "fast-kernels-off", Level: status.Warn,
+		Title:   "Renders are slower on {node}",
+		Summary: "ComfyUI's fast kernels are off on {node}, so videos can take much longer.",
+		Advice:  "Use a machine whose system image has CUDA 13, or ask your administrator to update its driver and PyTorch.",
+		Admin:   cure.FastKernels, Button: viewMachine,
+	})
 	DriverSlow = declare(Kind{
 		Code: "driver-slow", Level: status.Warn, Unchecked: true,
 		Title:   "GPU driver not responding",

@@ -73,7 +73,7 @@ const (
 		troubleshooting#a-job-fails-or-gives-an-unexpected-result job-failed more-jobs-failed
 		troubleshooting#look-up-a-participants-error request-refused
 		troubleshooting#a-gpu-machine-isnt-working gpu-machine-offline gpu-missing gpu-overdue gpu-out-of-service driver-* comfyui-* setup-failed
-		gpu-details#the-gpu-check gpu-check-*
+		gpu-details#the-gpu-check gpu-check-* fast-kernels-off
 		gpu-details#memory-limit out-of-ram
 		server-edge-cases#lost-files files-lost
 		server-edge-cases#doctor-and-health-checks check-* service-*
