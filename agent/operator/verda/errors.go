@@ -1,10 +1,14 @@
 package verda
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -78,6 +82,40 @@ func RetryAfter(err error) time.Duration {
 		return e.RetryAfter
 	}
 	return 0
+}
+
+// readRefusal returns the code and the explanation in an error reply of any shape. A proxy's page has neither.
+func readRefusal(reply []byte) (code, message string) {
+	var body any
+	_ = json.Unmarshal(reply, &body) // It stays nil.
+	if fields, ok := body.(map[string]any); ok {
+		code, _ = fields["code"].(string)
+		delete(fields, "code")
+		if usual := []any{fields["message"], fields["details"]}; flatten(usual) != "" {
+			body = usual
+		}
+	}
+	return code, flatten(body)
+}
+
+// flatten joins the texts in a JSON value, each after the name of its field.
+func flatten(value any) string {
+	var parts []string
+	switch v := value.(type) {
+	case string:
+		return v
+	case []any:
+		for _, item := range v {
+			parts = append(parts, flatten(item))
+		}
+	case map[string]any:
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			if text := flatten(v[name]); text != "" {
+				parts = append(parts, name+": "+text)
+			}
+		}
+	}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 }
 
 // refusal classifies an error reply. "Not found" and "sold out" need Verda's own code, because a proxy

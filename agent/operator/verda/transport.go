@@ -178,12 +178,11 @@ func (c *Client) send(ctx context.Context, route, token string, body []byte) ([]
 	if resp.StatusCode/100 == 2 {
 		return reply, nil
 	}
-	var said struct{ Code, Message string }
-	_ = json.Unmarshal(reply, &said) // a proxy's page has neither field
+	code, message := readRefusal(reply)
 	if route == routeScript || route == routeSecret {
-		said.Message = "" // it could quote the request, which holds an auth key
+		message = "" // it could quote the request, which holds an auth key
 	}
-	failure := refusal(route, resp.StatusCode, said.Code, c.sanitise(said.Message, token))
+	failure := refusal(route, resp.StatusCode, code, c.sanitise(message, token))
 	if resp.StatusCode == http.StatusTooManyRequests {
 		failure.RetryAfter = parseRetryAfter(resp.Header.Get("Retry-After"))
 		c.session.mu.Lock()

@@ -83,6 +83,26 @@ func TestRentAndDeleteLeavesOnlyTheSharedVolume(t *testing.T) {
 	})
 }
 
+func TestADeletedDiskThatVerdaStillShowsCountsAsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lag = 40 * time.Second
+		c, ctx := clientOf(verdamock.New(verdamock.Config{DiskLag: lag})), t.Context()
+		id := must(c.Create(ctx, order(t, c)))
+		time.Sleep(time.Hour)
+		disk := must(c.Instance(ctx, id)).OSVolume
+		wantErr(t, c.Delete(ctx, id), nil)
+		if listed := must(c.Volumes(ctx)); len(listed) != 1 || listed[0].Status != "detached" {
+			t.Errorf("at first, the volumes are %+v", listed)
+		}
+		wantErr(t, c.DeleteOSVolume(ctx, disk), verda.ErrInvalid) // It can't be told from a disk that is still billed.
+		time.Sleep(lag)
+		if listed, v := must(c.Volumes(ctx)), must(c.Volume(ctx, disk)); len(listed) != 0 || v.Status != "deleted" {
+			t.Errorf("later, the volumes are %+v, and the disk is %+v", listed, v)
+		}
+		wantErr(t, c.DeleteOSVolume(ctx, disk), nil)
+	})
+}
+
 func TestReclaimedSpotMachineLeavesNothing(t *testing.T) {
 	withMock(t, func(t *testing.T, m *verdamock.Mock, c *verda.Client) {
 		o := order(t, c)

@@ -154,5 +154,8 @@ func (c *Client) DeleteOSVolume(ctx context.Context, id string) error {
 		return fmt.Errorf("%w: the volume %s is still attached", ErrBusy, v.Name)
 	}
 	_, err = c.call(ctx, "DELETE /volumes/"+id, map[string]bool{"is_permanent": true})
+	if v.Status == "deleted" && (errors.Is(err, ErrInvalid) || errors.Is(err, ErrBusy)) {
+		return nil // Verda still answers for a volume that is gone, and it isn't billed.
+	}
 	return ignoreNotFound(err)
 }

@@ -41,6 +41,11 @@ type Config struct {
 	MaxDeployments        int  // including the owner's; 0 means no limit
 
 	ScalingLag time.Duration // before a scaling change shows in reads; Verda's CLI reports 5 to 20 seconds
+
+	// DiskLag is how long a permanently deleted volume is still listed as "detached"; users' logs show 20 to 40 seconds.
+	// It then answers by its ID as "deleted". Verda's answer to deleting it again is unknown, so that is refused.
+	DiskLag time.Duration
+
 	DeleteTime time.Duration // if set, deleting a deployment times out, and it is "terminating" for this long
 
 	// Outcome decides each valid order that is in stock and affordable: "" or one of Unavailable,
@@ -87,6 +92,7 @@ type Mock struct {
 	active      []*instance // those that are still listed
 	byID        map[string]*instance
 	volumes     []*volume // including the trash
+	purged      []*volume // permanently deleted, with DiskLag
 	scripts     []document
 	keys        []document
 	deployments []*deployment

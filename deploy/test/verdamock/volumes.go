@@ -84,7 +84,23 @@ func (m *Mock) discard(v *volume, permanent bool) {
 	}
 	if permanent {
 		m.volumes = slices.DeleteFunc(m.volumes, func(other *volume) bool { return other == v })
+		if m.cfg.DiskLag > 0 {
+			v.trashed, m.purged = m.now, append(m.purged, v)
+		}
 	}
+}
+
+// viewPurged describes a permanently deleted volume, or returns nil if there is none with this ID.
+func (m *Mock) viewPurged(id string) object {
+	i := slices.IndexFunc(m.purged, func(v *volume) bool { return v.id == id })
+	if i < 0 {
+		return nil
+	}
+	v := *m.purged[i]
+	if m.now.Sub(v.trashed) < m.cfg.DiskLag {
+		v.trashed = time.Time{}
+	}
+	return m.viewVolume(&v)
 }
 
 func (m *Mock) deleteOnRequest(v *volume, permanent bool) {
@@ -140,10 +156,18 @@ func (m *Mock) listVolumes(c *call, trash bool) reply {
 			out = append(out, m.viewVolume(v))
 		}
 	}
+	for _, v := range m.purged {
+		if view := m.viewPurged(v.id); !trash && view["status"] == "detached" && (status == "" || status == "detached") {
+			out = append(out, view)
+		}
+	}
 	return m.page(c, out)
 }
 
 func (m *Mock) getVolume(c *call) reply {
+	if view := m.viewPurged(c.id); view != nil {
+		return reply{200, view}
+	}
 	v := m.findVolume(c.id)
 	if v == nil {
 		return notFound("volume")
@@ -196,6 +220,9 @@ func (m *Mock) actOnVolumes(c *call) reply {
 }
 
 func (m *Mock) actOnVolume(a volumeAction, id string) reply {
+	if m.viewPurged(id) != nil {
+		return invalid("the volume has been deleted")
+	}
 	v := m.findVolume(id)
 	if v == nil {
 		return notFound("volume")
