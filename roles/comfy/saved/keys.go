@@ -19,7 +19,9 @@ var (
 	secretName = regexp.MustCompile(`(?i)(api|access|private|licen[cs]e)[ _-]?key|secret|password|credential|authorization|bearer|(api|access|auth)[ _-]?token`)
 	// A field such as "key" or "trigger_token" only counts if its value looks like a key too.
 	vagueName = regexp.MustCompile(`(?i)(^|[ ._-])(token|key)$`)
-	keyLike   = regexp.MustCompile(`^\S{16,}$`)
+	keyLike   = regexp.MustCompile(`^[[:graph:]]{16,}$`)
+	// wordsOnly matches names such as expanded_caption, choices[0].finishReason and ohwx_style_v2. No provider issues such keys.
+	wordsOnly = regexp.MustCompile(`^[[:punct:]]*(` + word + `[[:punct:]]+)*` + word + `$`)
 	// Prefixes that also start file names, as in key_light_reference_01.png, need an unbroken run after them.
 	// A title that was taken from a prompt starts with a capital.
 	secretText      = regexp.MustCompile(capitalisedFile + `|\b([Ss]k-|[Rr]8_|[Xx]ai-|[Gg]sk_|[Gg]h[pousr]_|AIza)[\w-]{20,}|\b([Ss]k|[Hh]f|[Kk]ey)_(live_|test_)?[A-Za-z0-9]{20}[\w-]*|\b[Cc]omfyui-[0-9a-f]{32,}|(?i:\bBearer [\w.~+/=-]{16,})`)
@@ -30,6 +32,7 @@ var (
 )
 
 const (
+	word = `([A-Za-z]?[a-z]{0,14}([A-Z][a-z]{2,14})*|[A-Z]{1,12})\d{0,4}`
 	// capitalisedFile matches names such as Key_VisualCampaignSpring2027.png, which start like a key in a title.
 	capitalisedFile = `\b(Sk[_-]|R8_|Xai-|Gsk_|Gh[pousr]_|Hf_|Key_)[\w.-]+\.[a-z]\w+`
 
@@ -92,7 +95,7 @@ func mayHoldKey(field string) bool {
 
 func (f *keyFinder) add(field, value string) {
 	value = strings.TrimSpace(value)
-	if len(value) >= minKeyLength && (secretName.MatchString(field) || vagueName.MatchString(field) && keyLike.MatchString(value)) {
+	if len(value) >= minKeyLength && (secretName.MatchString(field) || vagueName.MatchString(field) && keyLike.MatchString(value) && !wordsOnly.MatchString(value)) {
 		f.keys[value] = true
 	}
 }
@@ -235,8 +238,8 @@ func (f *keyFinder) traceStrings(graph *workflow.Graph, link *workflow.Link, vis
 		return
 	}
 	for _, in := range n.Inputs {
-		if text, ok := rawjson.Text(in.Raw); ok {
-			f.add("key", text)
+		if text, _ := rawjson.Text(in.Raw); keyLike.MatchString(strings.TrimSpace(text)) {
+			f.add("api_key", text)
 		}
 		f.traceStrings(graph, in.Link, visited)
 	}

@@ -63,6 +63,11 @@ func TestKeysAreRemovedAndOrdinaryValuesKept(t *testing.T) {
 		{"url", "https://example.net/a.mp4?token=abc", "https://example.net/a.mp4"},
 		{"text", "[a](https://example.net/a?token=b&key=c&type=Model&api_key=d)", "[a](https://example.net/a?type=Model)"},
 		{"trigger_token", "ohwx woman", "ohwx woman"},
+		{"trigger_token", "<my_character_style_v2>", "<my_character_style_v2>"},
+		{"trigger_token", "一位在雨中行走的女人穿着红色的长外套", "一位在雨中行走的女人穿着红色的长外套"},
+		{"key", "expanded_caption", "expanded_caption"},
+		{"key", "choices[0].finishReason", "choices[0].finishReason"},
+		{"key", "3f2b8c1e-9a4d-4e7f-b6a0-5d1c2e8f7a93", ""},
 		{"image", "key_light_reference_from_the_left_01.png", "key_light_reference_from_the_left_01.png"},
 		{"image", "Key_VisualCampaignSpring2027.png", "Key_VisualCampaignSpring2027.png"},
 		{"lora_name", "R8_car_commercial_style_v1.5.safetensors", "R8_car_commercial_style_v1.5.safetensors"},
@@ -73,6 +78,22 @@ func TestKeysAreRemovedAndOrdinaryValuesKept(t *testing.T) {
 		got, found := saved.RemoveKeys([]byte(flow(tt.value)), info, prompt)
 		if string(got) != flow(tt.want) || found != (tt.value != tt.want) {
 			t.Errorf("%s: got %s, found=%t", tt.input, got, found)
+		}
+	}
+}
+
+func TestRandomKeysInVaguelyNamedFieldsAreRemoved(t *testing.T) {
+	const lower, upper, digits = "abcdefghijklmnopqrstuvwxyz", "ABCDEFGHIJKLMNOPQRSTUVWXYZ", "0123456789"
+	random := rand.New(rand.NewPCG(1, 1))
+	for _, alphabet := range []string{digits, lower, upper + digits, digits + "abcdef", lower + digits, lower + upper + digits + "-_"} {
+		for range 300 {
+			key := make([]byte, 24+random.IntN(40))
+			for i := range key {
+				key[i] = alphabet[random.IntN(len(alphabet))]
+			}
+			if got, _ := saved.RemoveKeys(fmt.Appendf(nil, `{"token":"%s"}`, key), nil); string(got) != `{"token":""}` {
+				t.Errorf("kept %s", got)
+			}
 		}
 	}
 }
