@@ -22,6 +22,7 @@ type Control struct {
 	NodeName     string   // its node's title, subgraph name or type
 	Sockets      []string // the labels or names of the top-level inputs that its node feeds
 	Targets      []Target // never empty
+	Choices      []string // set if the workflow lists them, and not the node's definition
 
 	node int // its index in Document.All
 }
@@ -109,6 +110,15 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 			if i, err := strconv.Atoi(number); marked && err == nil && i >= 0 && i < len(all) {
 				all[i].Targets = append(all[i].Targets, Target{nodeID, input})
 			}
+		}
+	}
+	choices := map[string][]string{}
+	for _, p := range m.placed {
+		choices[p.id] = slices.DeleteFunc(customOptions(p.node), func(option string) bool { return option == "" })
+	}
+	for i, c := range all {
+		if len(c.Targets) > 0 {
+			all[i].Choices = choices[c.Targets[0].Node]
 		}
 	}
 	return slices.DeleteFunc(all, func(c Control) bool {

@@ -72,7 +72,7 @@ func (m *maker) finish(p placement, promoted map[nodeWidget]bool, expander *prom
 		if workflow.ParseLink(value) != nil {
 			continue
 		}
-		if !fitsWidget(w.spec, value) {
+		if options := customOptions(p.node); !fitsWidget(w.spec, value) || options != nil && !slices.Contains(options, rawjson.Scalar(value)) {
 			return decline(p.node, fmt.Sprintf("has no usable value for %.40q", w.name))
 		}
 		holder := m.holder(p, w.name, promoted)
@@ -289,11 +289,11 @@ func (m *maker) isWidgetInput(in nodeInput) bool {
 }
 
 // scriptedType matches the input types for which the frontend has a widget that is more than a plain value.
-var scriptedType = regexp.MustCompile(`^(AUDIO_RECORD|AUDIO_UI|BOUNDING_BOX(ES)?|CHART|COLORS|COMPOSITOR|CURVE|GALLERIA|IMAGECOMPARE|` +
+var scriptedType = regexp.MustCompile(`^(AUDIO_RECORD|AUDIO_UI|BOUNDING_BOX(ES)?|CHART|COLORS|COMPOSITOR|CURVE|GALLERIA|` +
 	`LOAD_3D\w*|MARKDOWN|PAINTER|RANGE|TEXTAREA|VIDEO_EDIT|WEBCAM|\w+_PREVIEW|COMFY_DYNAMIC(GROUP|SLOT)_V3|COMFY_BRANCH\w+)$`)
 
 // scriptedClass matches ComfyUI's own nodes to which the frontend adds values.
-var scriptedClass = regexp.MustCompile(`^(CustomCombo|Painter|SaveGLB|CameraAngle|CreateCameraInfo|(Load|Preview|Save)(3D|GaussianSplat|PointCloud)\w*)$`)
+var scriptedClass = regexp.MustCompile(`^(Painter|SaveGLB|CameraAngle|CreateCameraInfo|(Load|Preview|Save)(3D|GaussianSplat|PointCloud)\w*)$`)
 
 // nodeDoubt returns why a page may send other values for a node, or "".
 func (m *maker) nodeDoubt(n *node) string {
@@ -303,7 +303,7 @@ func (m *maker) nodeDoubt(n *node) string {
 		return "is from a node pack, whose scripts could change what is sent"
 	case !known:
 		return "isn't installed, or works only in the browser"
-	case scriptedClass.MatchString(n.Type):
+	case scriptedClass.MatchString(n.Type), n.Type == customCombo && customOptions(n) == nil:
 		return ownControls
 	}
 	r := m.read(n)
@@ -315,7 +315,7 @@ func (m *maker) nodeDoubt(n *node) string {
 	for _, in := range inputs {
 		o := optionsOf(in)
 		hasUpload, hasForced = hasUpload || in.Upload != "", hasForced || o.ForceInput
-		if in.Section == workflow.Hidden || o.ForceInput {
+		if in.Section == workflow.Hidden || o.ForceInput || o.displayOnly() {
 			continue
 		}
 		if in.UnknownKind() || in.Remote || in.Multiselect || scriptedType.MatchString(o.WidgetType) ||
@@ -325,7 +325,7 @@ func (m *maker) nodeDoubt(n *node) string {
 	}
 	// A page ignores surplus values, but they may belong to controls that it adds itself. Those of upload
 	// buttons and previews are never sent, and the video nodes have gained settings in recent versions.
-	surplus := slices.ContainsFunc(r.values, isSet) && !hasUpload && !slices.Contains([]string{"CreateVideo", "SaveVideo", "PreviewAny"}, n.Type)
+	surplus := slices.ContainsFunc(r.values, isSet) && !hasUpload && !slices.Contains([]string{"CreateVideo", "SaveVideo", "PreviewAny", "ImageCompare", customCombo}, n.Type)
 	if r.shifted || len(r.named) > 0 || surplus || hasForced && len(r.values) > 0 {
 		return otherVersion
 	}

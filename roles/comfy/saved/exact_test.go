@@ -25,6 +25,9 @@ func exactClasses(t testing.TB) *workflow.ObjectInfo {
 		"Curve": {"input": {"required": {"curve": ["CURVE"]}}},
 		"Remote": {"input": {"required": {"file": ["COMBO", {"remote": {"route": "/files"}}]}}},
 		"CustomCombo": {"input": {"required": {"choice": ["COMBO", {"options": []}]}}},
+		"Size": {"input": {"required": {"view": ["RESOLUTION_PREVIEW", {"socketless": true}], "multiple": ["INT", {"default": 8}]}}},
+		"ImageCompare": {"input": {"required": {"view": ["IMAGECOMPARE", {"socketless": true}]}}},
+		"Light": {"input": {"required": {"lights": ["LIGHT_INFO_PREVIEW"]}}},
 		"Packed": {"python_module": "custom_nodes.pack"}}`))
 	if err != nil {
 		t.Fatal(err)
@@ -77,6 +80,9 @@ func TestExactPromptDoesWhatThePageDoes(t *testing.T) {
 		"plain text":                  {single("Plain", `["{a|b} // c"]`), `{'1':{'text':'{a|b} // c'}}`},
 		"large seed and defaults":     {single("Sample", `[1234567890123456789, "randomize"]`), `{'1':{'bits':8,'cfg':1.5,'length':9,'seed':1234567890123456800,'tiled':false}}`},
 		"upload button":               {single("Load", `["b.png", "image"]`), `{'1':{'image':'b.png'}}`},
+		"a preview has no value":      {single("Size", `[32]`), `{'1':{'multiple':32}}`},
+		"a comparison isn't restored": {single("ImageCompare", `[{"before": "a.png"}]`), `{'1':{'view':{'__value__':['','']}}}`},
+		"a custom list's stale index": {single("CustomCombo", `["b", 0, "a", "b", ""]`), `{'1':{'choice':'b','index':1,'option1':'a','option2':'b','option3':''}}`},
 		"the server's patterns":       {single("Save", `["%year%/%width%"]`), `{'1':{'filename_prefix':'%year%/%width%'}}`},
 		"primitive text is expanded":  {primitive(`"{a}"`, "Text", "text"), `{'1':{'text':'a'}}`},
 		"a field isn't expanded":      {flow(`{"id":1,"type":"field","widgets_values":["{a|b}"]}`, "", withField), `{'1:5':{'text':'{a|b}'}}`},
@@ -100,6 +106,22 @@ func TestExactPromptDoesWhatThePageDoes(t *testing.T) {
 	}
 }
 
+func TestPromptPutsNoTextIntoNumberFields(t *testing.T) {
+	raw := single("Sample", `["auto", "fixed", "standard", "2.5"], "widgets_values_named": {"seed": 7, "length": "auto"}`)
+	nodes, err := saved.Prompt(raw, exactClasses(t))
+	got, _ := json.Marshal(nodes["1"].Inputs)
+	if want := `{"bits":8,"cfg":"2.5","length":9,"seed":7,"tiled":false}`; err != nil || string(got) != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
+
+func TestCustomComboOffersItsOptions(t *testing.T) {
+	controls, err := saved.Controls(single("CustomCombo", `["b", 1, "a", "b", ""]`), exactClasses(t))
+	if err != nil || len(controls) != 1 || strings.Join(controls[0].Choices, ",") != "a,b" {
+		t.Errorf("got %+v, %v", controls, err)
+	}
+}
+
 func TestExactPromptDeclinesWhatIsUncertain(t *testing.T) {
 	info := exactClasses(t)
 	sampleFrom := func(value, input string) []byte {
@@ -109,9 +131,9 @@ func TestExactPromptDeclinesWhatIsUncertain(t *testing.T) {
 	for reason, workflows := range map[string][][]byte{
 		"from a node pack": {single("Packed", `[]`), flow(text+`,{"id":2,"type":"SetNode"}`, "")},
 		"isn't installed":  {flow(text+`,{"id":2,"type":"Unlinked"}`, "")},
-		"has controls":     {single("Curve", `[]`), single("Remote", `["a"]`), single("CustomCombo", `["a"]`)},
+		"has controls":     {single("Curve", `[]`), single("Remote", `["a"]`), single("CustomCombo", `["a"]`), single("CustomCombo", `["a", "a", ""]`), single("Light", `[]`)},
 		"no usable value": {
-			single("Sample", `["7"]`), single("Plain", `[null]`), single("Resize", `["gone"]`),
+			single("Sample", `["7"]`), single("Plain", `[null]`), single("Resize", `["gone"]`), single("CustomCombo", `["c", 0, "a", ""]`),
 			flow(`{"id":1,"type":"field","widgets_values":[null]}`, "", withField),
 		},
 		"saved with other settings": {

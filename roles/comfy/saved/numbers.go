@@ -5,12 +5,36 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 func numberOf(value json.RawMessage) (n float64, ok bool) {
 	n, err := strconv.ParseFloat(string(value), 64)
 	return n, err == nil && !math.IsNaN(n) && !math.IsInf(n, 0)
+}
+
+// restoreNumbers corrects the number fields that got another field's text, because the node was saved with other
+// widgets than its definition has. They take the copy that recent frontends save by name, or else their default.
+func (m *maker) restoreNumbers(p placement) {
+	inputs := m.out[p.id].Inputs
+	for _, w := range newMaker(document{&savedfile.Document{}}, m.info).read(p.node).widgets { // the conversion has paid for this
+		text, isText := rawjson.Text(inputs[w.name])
+		// Partial definitions, such as workflow.SamplingClasses, have no options and no real types.
+		needsNumber := w.spec.Config != nil && (w.spec.Type == "INT" || w.spec.Type == "FLOAT")
+		if _, isNumber := numberOf([]byte(text)); !needsNumber || !isText || isNumber {
+			continue
+		}
+		var named map[string]json.RawMessage
+		_ = json.Unmarshal(p.node.NamedValues, &named) // it may have none
+		delete(inputs, w.name)
+		for _, value := range []json.RawMessage{w.spec.Initial(), named[w.name]} {
+			if _, isNumber := numberOf(value); isNumber {
+				inputs[w.name] = value
+			}
+		}
+	}
 }
 
 // pageNumber writes a number with the digits that a page sends. An integer above 2^53 loses its last digits.

@@ -73,7 +73,7 @@ func newMaker(doc document, info *workflow.ObjectInfo) *maker {
 }
 
 // Prompt returns the nodes by their ids. Page-only nodes are left out. Any other class that info lacks has its
-// wires and no values.
+// wires and no values. A number field never gets other text than a number; see restoreNumbers.
 func Prompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
 	doc, err := parse(raw)
 	if err != nil {
@@ -82,6 +82,9 @@ func Prompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
 	m, err := convert(doc, info)
 	if err != nil {
 		return nil, err
+	}
+	for _, p := range m.placed {
+		m.restoreNumbers(p)
 	}
 	return m.out, nil
 }
@@ -126,6 +129,7 @@ func (m *maker) walk(s *scope) {
 				inputs[in.Name] = v
 			}
 		}
+		addCustomOptions(n, inputs)
 		m.out[s.prefix+string(n.ID)] = Node{Class: n.Type, Inputs: inputs}
 		m.placed = append(m.placed, placement{s.prefix + string(n.ID), s, n})
 	}

@@ -88,6 +88,12 @@ func (o inputOptions) hasWidget() bool {
 	return !o.ForceInput && (o.Socketless || savedfile.IsWidget(o.WidgetType))
 }
 
+// displayOnly reports whether a widget only shows something. It has no saved value, and a page sends its initial
+// value if it has one. A type's name doesn't tell: LIGHT_INFO_PREVIEW is an editor.
+func (o inputOptions) displayOnly() bool {
+	return o.WidgetType == "RESOLUTION_PREVIEW" || o.WidgetType == "IMAGECOMPARE"
+}
+
 // hasControl reports whether a page adds "control after generate" below the widget of this name.
 func (o inputOptions) hasControl(name string) bool {
 	if isSet(o.Control) {
@@ -100,6 +106,8 @@ func (r *widgetReader) read(prefix string, inputs []workflow.InputSpec) {
 	for _, in := range inputs {
 		switch name, o := prefix+in.Name, optionsOf(in); {
 		case in.Section == workflow.Hidden, o.ForceInput:
+		case o.displayOnly():
+			r.set(name, in.Initial())
 		case in.Type == workflow.TypeGroup:
 			r.readRows(name, in)
 		case in.UnknownKind():

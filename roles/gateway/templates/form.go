@@ -320,7 +320,7 @@ func newField(c saved.Control, class string, spec workflow.InputSpec, value json
 	case spec.Type == "BOOLEAN":
 		f.Kind = KindBoolean
 	case spec.Type == workflow.TypeCombo:
-		f.Kind = KindChoice
+		f.Kind, f.Choices = KindChoice, slices.Clone(c.Choices)
 		for _, option := range spec.Options {
 			f.Choices = append(f.Choices, rawjson.Scalar(option))
 		}
