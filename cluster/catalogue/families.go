@@ -11,7 +11,13 @@ type family struct {
 	licence, page string
 	rule          string // what participants should know
 	alternative   string // set if the instructor is always told
+	notInEU       bool   // its licence excludes the EU, whatever a page says
 }
+
+const (
+	h3Rule  = "MiniMax H3 isn't licensed in the EU, the UK, the US or South Korea without a separate agreement with MiniMax. That includes showing its results there."
+	ltxRule = "LTX-2's licence requires you to state clearly that anything you share from it is machine generated. Its Attachment A lists other restrictions."
+)
 
 var families = []family{{
 	file:    regexp.MustCompile(`(?i)(^|/)flux[-_. ]?2[-_. ]?klein[-_. ]?(base[-_. ]?)?9b`),
@@ -24,7 +30,25 @@ var families = []family{{
 }, {
 	file:    regexp.MustCompile(`(?i)(^|/)ltx[-_]?2(\.3)?[-_](\d+b|dev|distilled|spatial|temporal)`),
 	licence: "LTX-2 Community License", page: "https://huggingface.co/Lightricks/LTX-2",
-	rule: "LTX-2's licence requires you to state clearly that anything you share from it is machine generated. Its Attachment A lists other restrictions.",
+	rule: ltxRule,
+}, {
+	file:    regexp.MustCompile(`(?i)ltx[-_]?2\.5[-_]`),
+	licence: "LTX-2.x Community License", page: "https://huggingface.co/Lightricks/LTX-2.5",
+	rule: ltxRule,
+}, {
+	file:    regexp.MustCompile(`(?i)minimax[-_. ]?h3[-_. ]?image`),
+	licence: "MiniMax-H3-Image Community License", page: "https://huggingface.co/MiniMaxAI/MiniMax-H3-Image",
+	rule: h3Rule, notInEU: true,
+	alternative: "FLUX.2 Klein 4B is an alternative, under Apache 2.0.",
+}, {
+	file:    regexp.MustCompile(`(?i)(minimax|fast|pika)[-_. ]?h3`), // with the models that are derived from it
+	licence: "MiniMax H3 Community License", page: "https://huggingface.co/MiniMaxAI/MiniMax-H3",
+	rule: h3Rule, notInEU: true,
+	alternative: "LTX-2.5 is an alternative that is licensed worldwide.",
+}, {
+	file:    regexp.MustCompile(`(?i)hunyuan[-_. ]?(video|image|3d)`),
+	licence: "Tencent Hunyuan Community License", page: "https://huggingface.co/tencent",
+	rule: "Tencent's Hunyuan models aren't licensed in the EU, the UK or South Korea.", notInEU: true,
 }}
 
 func (m *Model) family() family {
@@ -37,9 +61,10 @@ func (m *Model) family() family {
 }
 
 // KnownLicence returns the licence on the model's page. Its family's applies instead if the page names
-// none, or leaves out a restriction on commercial use. A LoRA keeps its author's.
+// none, or leaves out a restriction on commercial use. A LoRA keeps its author's, but no page lifts an exclusion of the EU.
 func (m *Model) KnownLicence() Licence {
 	l, f := m.Licence, m.family()
+	l.NotInEU = l.NotInEU || f.notInEU
 	unnamed := l.Name == "" || l.Name == "other" || l.Name == "unknown"
 	if f.licence != "" && (unnamed || f.alternative != "" && m.Folder != "loras" && !l.NonCommercial()) {
 		l.Name = f.licence

@@ -19,3 +19,25 @@ func TestKlein9BIsFlaggedWhateverItsSource(t *testing.T) {
 		}
 	}
 }
+
+func TestLicencesAreNamedAndEUExclusionsFlagged(t *testing.T) {
+	const h3 = "MiniMax H3 Community License"
+	for name, want := range map[string]Licence{
+		"minimax_h3_fl2va_pruned_int8_convrot.safetensors":          {Name: h3, NotInEU: true},
+		"fastvideo_fasth3_8step_v2_pruned_int8_convrot.safetensors": {Name: h3, NotInEU: true},
+		"pika_h3_flex_fl2va_v1_bf16.safetensors":                    {Name: h3, NotInEU: true},
+		"minimax_h3_image_pruned_int8_convrot.safetensors":          {Name: "MiniMax-H3-Image Community License", NotInEU: true},
+		"hunyuanvideo1.5_720p_i2v_fp16.safetensors":                 {Name: "Tencent Hunyuan Community License", NotInEU: true},
+		"ltx-2.5-22b-distilled-transformer-bf16.safetensors":        {Name: "LTX-2.x Community License"},
+		"ltx-2.5-video-vae-bf16.safetensors":                        {Name: "LTX-2.x Community License"},
+		"ltx-2.3-22b-dev-fp8.safetensors":                           {Name: "LTX-2 Community License"},
+		"minimax_music3_dit_fp16.safetensors":                       {},
+	} {
+		m := Model{ID: ID{Name: name}}
+		got, warning := m.KnownLicence(), (&Table{terms: Terms{Country: "FI"}}).Warning(m)
+		m.Licence = Licence{Name: "mit", Link: "https://example.net/mirror"}
+		if got.Name != want.Name || got.NotInEU != want.NotInEU || (warning != "") != want.NotInEU || m.KnownLicence().NotInEU != want.NotInEU {
+			t.Errorf("%s: %+v, %q; from a mirror, %+v", name, got, warning, m.KnownLicence())
+		}
+	}
+}

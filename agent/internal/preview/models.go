@@ -163,7 +163,7 @@ func licencesOf(models []Model) []Licence {
 		if m.Optional {
 			continue
 		}
-		row := catalogue.Model{ID: catalogue.ID{Name: m.Name}, Facts: catalogue.Facts{Licence: m.licence}}
+		row := catalogue.Model{ID: catalogue.ID{Folder: m.Folder, Name: m.Name}, Facts: catalogue.Facts{Licence: m.licence}}
 		m.licence = row.KnownLicence()
 		if !strings.HasPrefix(m.licence.Link, "https://") {
 			m.licence.Link = ""
