@@ -14,7 +14,7 @@ CACHE       := $(CURDIR)/.cache
 WHEELS      := $(CURDIR)/bin/wheels
 FRONTENDS   := 1.62.3
 NODE_DOCS   := 0.5.21
-CATALOGUE   := 0.1.123
+CATALOGUE   := 0.1.169
 # A real ComfyUI gets a workshop of its own, because its templates don't run on sketch.
 COMFYUI     :=
 STATE       ?= $(CACHE)/$(if $(COMFYUI),real,run)

@@ -2419,12 +2419,14 @@ declare namespace API {
     size: number;
     min_version: string;
     suggested: boolean;
+    not_in_eu: boolean;
   };
   type OfficialtemplatesListing = {
     templates: Array<OfficialtemplatesEntry> | null;
     skipped: number;
     for_references: string;
     starter: string;
+    fallback: boolean;
   };
   type OperationsBudget = {
     amount: number;

@@ -129,7 +129,7 @@ func Settings() []Setting {
 		{Name: "package-index", Shape: Text, Group: groupFrontend, Help: "URL of a Python package index (simple API) to download wheels from. Default: use this machine's pip, or pypi.org if pip is not installed."},
 		{Name: "templates", Shape: Path, Group: groupFrontend, Help: "Folder of template workflows (*.json) shown to every participant on every gateway. Changes appear within seconds."},
 		{Name: "node-docs", Shape: Switch, Default: "true", Group: groupFrontend, Help: "Serve ComfyUI's node documentation (27 MB, downloaded in the background)."},
-		{Name: "official-templates", Shape: Switch, Default: "false", Group: groupFrontend, Help: "Also serve ComfyUI's official templates and their thumbnails (530 MB, downloaded in the background). The workshop's templates are listed first."},
+		{Name: "official-templates", Shape: Switch, Default: "false", Group: groupFrontend, Help: "Also serve ComfyUI's official templates and their thumbnails (720 MB, downloaded in the background). The workshop's templates are listed first."},
 		{Name: "node-web", Shape: List, Group: groupFrontend, Help: "Node packs (by folder name) whose scripts can run in participants' browsers without your approval, or * for all. See 'pack ls'. Default: none."},
 		{Name: "default-template", Shape: Text, Group: groupFrontend, Help: "The template that opens on a participant's first visit."},
 

@@ -1,12 +1,18 @@
 package gateway
 
-import "github.com/ahelme/comfyume/roles/gateway/internal/comfyui/minversion"
+import (
+	"encoding/json"
+
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/minversion"
+)
 
 // Installed describes the GPUs' ComfyUI. It is empty until a GPU has connected.
 type Installed struct {
-	Version string
-	Nodes   map[string]bool     // every node type, with whether it calls a paid service
-	Models  map[string][]string // file names by folder
+	Version   string
+	Templates string              // the release of comfyui-workflow-templates that it requires, or ""
+	Nodes     map[string]bool     // every node type, with whether it calls a paid service
+	Models    map[string][]string // file names by folder
 }
 
 // Installed returns the ComfyUI version, node types and models that the GPUs have reported.
@@ -16,6 +22,9 @@ func (g *Gateway) Installed() Installed {
 		return Installed{}
 	}
 	in := Installed{Version: g.versions.Running(), Nodes: map[string]bool{}, Models: doc.Models}
+	var stats comfy.SystemStats
+	_ = json.Unmarshal(doc.SystemStats, &stats) // Unreadable ones name no release.
+	in.Templates = stats.System.RequiredTemplatesVersion
 	for name := range g.caps.OldNodeNames() {
 		in.Nodes[name] = false
 	}

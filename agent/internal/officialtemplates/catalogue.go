@@ -1,14 +1,17 @@
-// Package officialtemplates lists ComfyUI's official templates for the instructor. It downloads their
-// checksum-verified package on first use, without the media, and suggests those that need no further model.
+// Package officialtemplates lists ComfyUI's official templates for the instructor. On first use it downloads
+// the package that the workshop's ComfyUI requires, without the media, or else the one that this release pins. It
+// suggests the templates that need no further model.
 package officialtemplates
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/preview"
 	"github.com/ahelme/comfyume/cluster"
@@ -20,15 +23,24 @@ import (
 // Catalogue serves the official templates. It is safe for concurrent use.
 type Catalogue struct {
 	Source  wheels.Source
-	Wheel   wheels.Wheel
+	Wheel   wheels.Wheel // the fallback
 	Preview *preview.Service
 
-	mu    sync.Mutex // held during the download, so that there is only one
-	index *index     // nil until a download has succeeded
+	mu      sync.Mutex // held during the download, so that there is only one
+	index   *index     // nil until a download has succeeded
+	release string     // the last one that the workshop required
+	triedAt time.Time  // when its download was last attempted
 }
+
+const (
+	// releaseTimeout limits the wait for the required release, so that a server without internet access gets the fallback.
+	releaseTimeout = 40 * time.Second
+	retryAfter     = 10 * time.Minute
+)
 
 // index holds the loaded package. It never changes.
 type index struct {
+	release string // "" for the fallback
 	files   wheels.Shelf
 	entries []Entry
 	models  map[string][]catalogue.ID // required by each local template
@@ -46,15 +58,13 @@ type Listing struct {
 	ForReferences string `json:"for_references"`
 	// Starter names a small template for a first image on a personal computer's GPU, or is "".
 	Starter string `json:"starter"`
+	// Fallback reports that the catalogue for the workshop's ComfyUI couldn't be had, so this is the agent's own.
+	Fallback bool `json:"fallback"`
 }
 
 // List returns the templates, and marks those that the workshop has the models for.
 func (c *Catalogue) List(ctx context.Context) (Listing, error) {
-	x, err := c.load(ctx)
-	if err != nil {
-		return Listing{}, err
-	}
-	workshop, err := c.Preview.Source.Workshop(ctx)
+	x, workshop, err := c.load(ctx)
 	if err != nil {
 		return Listing{}, err
 	}
@@ -67,7 +77,7 @@ func (c *Catalogue) List(ctx context.Context) (Listing, error) {
 			entries[i].Suggested = missing == 0
 		}
 	}
-	return Listing{entries, x.skipped, x.forReferences, x.starter(workshop.Version)}, nil
+	return Listing{entries, x.skipped, x.forReferences, x.starter(workshop.Version), x.release == "" && workshop.Templates != ""}, nil
 }
 
 // Choice answers POST /api/templates/official/preview.
@@ -78,7 +88,7 @@ type Choice struct {
 
 // Describe returns a template's preview and its workflow.
 func (c *Catalogue) Describe(ctx context.Context, name string) (out Choice, err error) {
-	x, err := c.load(ctx)
+	x, workshop, err := c.load(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -86,7 +96,7 @@ func (c *Catalogue) Describe(ctx context.Context, name string) (out Choice, err 
 	if i < 0 {
 		return out, cluster.Errorf(cluster.NotFound, "The official catalogue has no template named %.80q.", name)
 	}
-	if out.Workflow, err = c.workflow(ctx, x, name); err != nil {
+	if out.Workflow, err = x.workflow(name, workshop); err != nil {
 		return out, err
 	}
 	e := x.entries[i]
@@ -102,7 +112,7 @@ type Workflow struct {
 
 // Loading returns the local templates that require a model whose file name matches, in List's order.
 func (c *Catalogue) Loading(ctx context.Context, match func(model string) bool) (out []Workflow, err error) {
-	x, err := c.load(ctx)
+	x, _, err := c.load(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -118,22 +128,57 @@ func (c *Catalogue) Loading(ctx context.Context, match func(model string) bool) 
 	return out, nil
 }
 
-// load downloads and reads the package, unless that has succeeded before.
-func (c *Catalogue) load(ctx context.Context) (*index, error) {
+// load returns the workshop and its catalogue, which it downloads if the required release has changed.
+func (c *Catalogue) load(ctx context.Context) (*index, preview.Workshop, error) {
+	workshop, err := c.Preview.Source.Workshop(ctx)
+	if err != nil {
+		return nil, workshop, err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.index != nil {
-		return c.index, nil
+	if release := workshop.Templates; release != "" && (c.index == nil || c.index.release != release) {
+		c.follow(ctx, release)
 	}
-	x := &index{models: map[string][]catalogue.ID{}, links: map[string]string{}}
-	if err := x.files.Fill(ctx, c.Source, []wheels.Wheel{c.Wheel}); err != nil {
-		c.Source.Logger.Warn("could not download the official template catalogue", "err", err)
-		return nil, cluster.Errorf(cluster.Unavailable, "Couldn't download the official catalogue. Check that the server can reach the internet and has free disk space, then try again.")
+	if c.index == nil {
+		if c.index, err = c.open(ctx, c.Wheel, ""); err != nil {
+			c.Source.Logger.Warn("could not load the official template catalogue", "err", err)
+			return nil, workshop, cluster.Errorf(cluster.Unavailable, "Couldn't download the official catalogue. Check that the server can reach the internet and has free disk space, then try again.")
+		}
+	}
+	return c.index, workshop, nil
+}
+
+// follow switches to a release's catalogue. If that fails, it drops any other release's.
+func (c *Catalogue) follow(ctx context.Context, release string) {
+	if c.index != nil && release == c.release && time.Since(c.triedAt) < retryAfter {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	var x *index
+	wheel, err := c.Source.WorkflowsOf(ctx, release)
+	if err == nil {
+		x, err = c.open(ctx, wheel, release)
+	}
+	if err != nil {
+		c.Source.Logger.Warn("could not load the template catalogue that ComfyUI requires; using the agent's own", "err", err)
+	}
+	if err == nil || c.index != nil && c.index.release != "" {
+		c.index = x
+	}
+	if !errors.Is(ctx.Err(), context.Canceled) { // A closed page is no reason to wait.
+		c.release, c.triedAt = release, time.Now()
+	}
+}
+
+func (c *Catalogue) open(ctx context.Context, wheel wheels.Wheel, release string) (*index, error) {
+	x := &index{release: release, models: map[string][]catalogue.ID{}, links: map[string]string{}}
+	if err := x.files.Fill(ctx, c.Source, []wheels.Wheel{wheel}); err != nil {
+		return nil, err
 	}
 	if err := x.read(); err != nil {
-		return nil, fmt.Errorf("could not read the official catalogue: %w", err)
+		return nil, fmt.Errorf("read %s: %w", wheel.Name(), err)
 	}
-	c.index = x
 	return x, nil
 }
 
@@ -145,8 +190,16 @@ func (x *index) read() error {
 	entries, skipped, err := parseIndex(raw)
 	x.entries = slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !x.readModels(e) })
 	x.skipped = skipped + len(entries) - len(x.entries)
+	if len(x.entries) == 0 {
+		return cmp.Or(err, errors.New("it has no usable template"))
+	}
+	for i, e := range x.entries {
+		x.entries[i].NotInEU = slices.ContainsFunc(x.models[e.Name], func(id catalogue.ID) bool {
+			return (&catalogue.Model{ID: id}).KnownLicence().NotInEU
+		})
+	}
 	x.addReferences()
-	return err
+	return nil
 }
 
 // readModels records a local template's required models, and reports whether its workflow can be read.

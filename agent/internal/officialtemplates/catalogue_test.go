@@ -1,14 +1,10 @@
 package officialtemplates
 
 import (
-	"archive/zip"
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -23,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/preview"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
@@ -57,33 +54,25 @@ func TestFailedDownloadCanBeRetried(t *testing.T) {
 	loads := func(model string) string {
 		return `{"nodes":[{"id":1,"type":"VAELoader","widgets_values":["` + model + `"]}]}`
 	}
-	var archive bytes.Buffer
-	z := zip.NewWriter(&archive)
+	files := map[string]string{}
 	for name, content := range map[string]string{
 		"index": `[{"templates":[{"name":"has"},{"name":"lacks"},{"name":"paid","openSource":false},{"name":"absent"},{"name":"corrupt"},7]}]`,
 		"has":   loads("a.sft"), "lacks": loads("b.sft"), "paid": loads("a.sft"), "corrupt": "{",
 	} {
-		f, err := z.Create("official/templates/" + name + ".json")
-		if err == nil {
-			_, err = io.WriteString(f, content)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		files["official/templates/"+name+".json"] = content
 	}
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
-	wheel := wheels.Wheel{Distribution: "official", Version: "1", SHA256: fmt.Sprintf("%x", sha256.Sum256(archive.Bytes()))}
+	published := &packageIndex{files: map[string][]byte{}}
+	wheel := published.publish(t, "official", "1", files)
+	archive := published.files[wheel.Name()]
 	var downloads atomic.Int32
 	packages := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !strings.HasSuffix(r.URL.Path, ".whl"):
 			_, _ = fmt.Fprintf(w, `<a href="%s">`, wheel.Name())
 		case downloads.Add(1) == 1:
-			_, _ = w.Write(archive.Bytes()[1:])
+			_, _ = w.Write(archive[1:])
 		default:
-			_, _ = w.Write(archive.Bytes())
+			_, _ = w.Write(archive)
 		}
 	}))
 	defer packages.Close()
@@ -126,6 +115,12 @@ func TestPreviewsAgreeWithTheRealIndex(t *testing.T) {
 		t.Errorf("for references, it suggests %q", l.ForReferences)
 	}
 	checkReferences(t, c.index)
+	for _, e := range l.Templates {
+		usesH3 := !e.Paid && slices.ContainsFunc(e.Families, func(family string) bool { return strings.Contains(family, "H3") })
+		if usesH3 && !e.NotInEU || e.NotInEU && (e.Paid || strings.Contains(e.Name, "ltx")) {
+			t.Errorf("%s: NotInEU is %t", e.Name, e.NotInEU)
+		}
+	}
 	if l.Starter != "sdxlturbo_example" {
 		t.Errorf("the starter is %q; check that it runs, and update Getting started", l.Starter)
 	}
@@ -146,6 +141,9 @@ func TestPreviewsAgreeWithTheRealIndex(t *testing.T) {
 				t.Fatalf("%s: %v", listed.Name, err)
 			}
 			listed.compare(t, choice, compared)
+			if _, found := saved.RemoveKeys(choice.Workflow, nil); found {
+				t.Errorf("%s would be added without one of its texts", listed.Name)
+			}
 		}
 	}
 	if t.Log(compared); len(compared) != 4 {
@@ -200,6 +198,9 @@ func (listed indexed) compare(t *testing.T, choice Choice, compared map[string]i
 		compared[what]++
 		if agrees == slices.Contains([]string{
 			"inputs of api_runway_aleph2_video_edit", // the index omits one of its two images
+			"inputs of api_typesafe_jev_decision",    // the index omits three of its six images
+			"inputs of api_gemini_decision",          // likewise
+			"inputs of breeze_tts2_tts",              // the index omits its recording
 			"prompt of image_lotus_depth_v1_1",       // tagged Text to Image, but it has no prompt
 			"prompt of api_meshy_text_to_model",      // its sample prompt is too short to be recognised
 		}, what+" of "+listed.Name) {

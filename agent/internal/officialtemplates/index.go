@@ -26,6 +26,8 @@ type Entry struct {
 
 	// Suggested is set if the workshop has all the models that it requires.
 	Suggested bool `json:"suggested"`
+	// NotInEU is set if a required model is known by its name not to be licensed in the EU.
+	NotInEU bool `json:"not_in_eu"`
 
 	usage      float64
 	loadsFiles bool

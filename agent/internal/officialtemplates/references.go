@@ -1,9 +1,9 @@
 package officialtemplates
 
 import (
-	"context"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/preview"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
@@ -44,16 +44,12 @@ func kleinModels(has func(catalogue.ID) bool) (best [3]templates.Model, missing 
 }
 
 // workflow returns the content of a listed template.
-func (c *Catalogue) workflow(ctx context.Context, x *index, name string) ([]byte, error) {
+func (x *index) workflow(name string, workshop preview.Workshop) ([]byte, error) {
 	if name != referencesName {
 		raw, _, err := x.files.Read(name + ".json")
 		return raw, err
 	}
-	official, err := c.workflow(ctx, x, templates.KleinEdit)
-	if err != nil {
-		return nil, err
-	}
-	workshop, err := c.Preview.Source.Workshop(ctx)
+	official, err := x.workflow(templates.KleinEdit, workshop)
 	if err != nil {
 		return nil, err
 	}

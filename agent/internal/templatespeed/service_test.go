@@ -20,6 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ahelme/comfyume/agent/internal/officialtemplates"
+	"github.com/ahelme/comfyume/agent/internal/preview"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/deploy/test/race"
@@ -142,12 +143,19 @@ func TestDamagedWorkflowsGiveConsistentAnswers(t *testing.T) {
 	})
 }
 
+type withoutGPUs struct{ preview.Source }
+
+func (withoutGPUs) Workshop(context.Context) (preview.Workshop, error) {
+	return preview.Workshop{}, nil
+}
+
 func TestOfficialCatalogue(t *testing.T) {
 	dir, wheel := cmp.Or(os.Getenv("COMFYUME_WHEEL_DIR"), "../../../bin/wheels"), wheels.TemplateWorkflows()
 	if _, err := os.Stat(filepath.Join(dir, wheel.Name())); err != nil {
 		t.Skipf("run make to download %s", wheel.Name())
 	}
 	c := &officialtemplates.Catalogue{Wheel: wheel, Source: wheels.Source{Dir: t.TempDir(), Search: []string{dir}, Logger: slog.New(slog.DiscardHandler)}}
+	c.Preview = &preview.Service{Source: withoutGPUs{}}
 	all, err := c.Loading(t.Context(), func(string) bool { return true })
 	if err != nil {
 		t.Fatal(err)

@@ -76,6 +76,37 @@ func TestOfficialCatalogue(t *testing.T) {
 	keep(board, "catalogue-suggested-phone")
 }
 
+func TestTemplateThatExcludesTheEUSaysSoAndIsAddedOnce(t *testing.T) {
+	t.Parallel()
+	const name = "video_minimax_h3_i2v"
+	board := instructor(t, start(t, usual, "--huggingface-url", hubtest.New(t).URL))
+	board.Text(`location.hash = "templates"`)
+	chooseFrom(board, "Add a template", "Browse official templates")
+	board.When(`document.querySelector("[data-official=` + name + `]")?.innerText.includes("Not licensed in the EU")`)
+	keep(board, "catalogue-not-in-eu")
+	board.ClickOn(`[data-official=`+name+`]`, 2)
+	board.WaitText("isn't licensed in the EU, where Verda's GPUs are")
+	board.WaitText("MiniMax H3 Community License")
+	keep(board, "catalogue-preview-not-in-eu")
+
+	// Sketch lacks the template's nodes, so the answer is changed to ask for Prepare.
+	board.Text(`{
+		const real = fetch;
+		window.additions = window.tabs = 0;
+		window.open = () => window.tabs++;
+		window.fetch = async (to, options) => String(to).endsWith("/templates/add")
+			? (window.additions++, Response.json({ ...await (await real(to, options)).json(), prepare: true }))
+			: real(to, options);
+	} ""`)
+	board.ClickOn(`dialog[open] [data-yes]`, 2)
+	wait(board, "[data-key="+name+"]")
+	board.WaitText("Preparing templates for the Film page")
+	if got := board.Text(`[additions, tabs, document.querySelectorAll("dialog[open]").length].join()`); got != "1,1,0" {
+		t.Errorf("additions, new tabs and open dialogs: %s", got)
+	}
+	keep(board, "catalogue-added")
+}
+
 func TestMacIsOfferedAStarterAndWarnedAboutFP8(t *testing.T) {
 	t.Parallel()
 	const warning = "FP8 models reportedly fail on a Mac"

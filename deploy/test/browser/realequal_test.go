@@ -39,41 +39,63 @@ func TestRealDeskPromptsEqualThePage(t *testing.T) {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		all[name], required = []byte(fileText(t, file)), append(required, name)
 	}
+	comfyUI, info, templateDir := startComfyUIFor(t, all)
+
+	t.Run("the queued job in the workshop's frontend", func(t *testing.T) {
+		a := startWithTemplates(t, templateDir, comfyUI)
+		c := a.Client("user001")
+		instruct(t, a, "queue", "pause")
+		p := visit(t, a, "user001", "prefix", usual, nil)
+		compareTemplates(t, p, info, all, required, func(name string) (filmJob, error) { return queueFromFilm(t, c, name) })
+	})
+	t.Run("every setting in ComfyUI's own frontend", func(t *testing.T) {
+		compareTemplates(t, openOwnFrontend(t, comfyUI), info, all, required, func(name string) (filmJob, error) { return convertWithAllChanged(t, all[name], info) })
+	})
+}
+
+// startComfyUIFor starts a ComfyUI that accepts these templates, and writes them to a folder.
+func startComfyUIFor(t *testing.T, all map[string][]byte) (comfyUI *e2e.Client, info *workflow.ObjectInfo, templateDir string) {
+	t.Helper()
 	baseDir, templateDir := t.TempDir(), t.TempDir()
 	for name, raw := range all {
 		addEmptyModels(t, baseDir, raw)
-		// Without their links, nothing is downloaded, and no two templates disagree about a model's source.
-		raw = []byte(strings.NewReplacer(`"url"`, `"unused"`, `"hash"`, `"unused_hash"`, "https://", "").Replace(string(raw)))
-		if err := os.WriteFile(filepath.Join(templateDir, name+".json"), raw, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(templateDir, name+".json"), withoutLinks(raw), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	comfyUI := e2e.StartComfyUI(t, baseDir)
+	comfyUI = e2e.StartComfyUI(t, baseDir)
 	var definitions json.RawMessage
 	comfyUI.JSON(t, "GET", "/object_info", nil, &definitions)
 	info, err := workflow.ParseObjectInfo(definitions)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return comfyUI, info, templateDir
+}
 
-	t.Run("the queued job in the workshop's frontend", func(t *testing.T) {
-		a := start(t, usual, "--templates", templateDir, "--comfyui-url", comfyUI.Base)
-		c := a.Client("user001")
-		e2e.Until(t, 5*time.Minute, "the gateway has ComfyUI's node definitions", func() bool {
-			return strings.Contains(userdata(t, c, "video_ltx2_i2v_distilled"), `"Start image"`)
-		})
-		instruct(t, a, "queue", "pause")
-		p := visit(t, a, "user001", "prefix", usual, nil)
-		compareTemplates(t, p, info, all, required, func(name string) (filmJob, error) { return queueFromFilm(t, c, name) })
+// withoutLinks ensures that nothing is downloaded, and that no two templates disagree about a model's source.
+func withoutLinks(raw []byte) []byte {
+	return []byte(strings.NewReplacer(`"url"`, `"unused"`, `"hash"`, `"unused_hash"`, "https://", "").Replace(string(raw)))
+}
+
+func startWithTemplates(t *testing.T, templateDir string, comfyUI *e2e.Client) *e2e.Agent {
+	t.Helper()
+	a := start(t, usual, "--templates", templateDir, "--comfyui-url", comfyUI.Base)
+	c := a.Client("user001")
+	e2e.Until(t, 5*time.Minute, "the gateway has ComfyUI's node definitions", func() bool {
+		return strings.Contains(userdata(t, c, "video_ltx2_i2v_distilled"), `"Start image"`)
 	})
-	t.Run("every setting in ComfyUI's own frontend", func(t *testing.T) {
-		p := browser.Open(t, browser.Options{URL: comfyUI.Base, FrontendLabel: "ComfyUI's own", ReducedMotion: true})
-		e2e.Until(t, 5*time.Minute, "the page has opened a workflow", func() bool {
-			return p.Read(`String(!!window.app?.extensionManager?.workflow?.activeWorkflow)`) == "true"
-		})
-		p.WaitQuiet()
-		compareTemplates(t, p, info, all, required, func(name string) (filmJob, error) { return convertWithAllChanged(t, all[name], info) })
+	return a
+}
+
+func openOwnFrontend(t *testing.T, comfyUI *e2e.Client) *browser.Page {
+	t.Helper()
+	p := browser.Open(t, browser.Options{URL: comfyUI.Base, FrontendLabel: "ComfyUI's own", ReducedMotion: true})
+	e2e.Until(t, 5*time.Minute, "the page has opened a workflow", func() bool {
+		return p.Read(`String(!!window.app?.extensionManager?.workflow?.activeWorkflow)`) == "true"
 	})
+	p.WaitQuiet()
+	return p
 }
 
 // addEmptyModels creates an empty file for each model that a workflow names, so that its prompt is valid.

@@ -164,11 +164,13 @@ func videoTemplates(t *testing.T, paid bool) map[string][]byte {
 	for _, f := range wheel.File {
 		paths[path.Base(f.Name)] = f.Name
 	}
+	type output struct{ MediaType string }
 	var groups []struct {
 		Type      string
 		Templates []struct {
 			Name       string
 			OpenSource *bool
+			IO         struct{ Outputs []output }
 		}
 	}
 	index, err := fs.ReadFile(wheel, paths["index.json"])
@@ -178,7 +180,8 @@ func videoTemplates(t *testing.T, paid bool) map[string][]byte {
 	out := map[string][]byte{}
 	for _, group := range groups {
 		for _, listed := range group.Templates {
-			if group.Type != "video" || paid != (listed.OpenSource != nil && !*listed.OpenSource) {
+			isVideo := group.Type == "video" || !paid && slices.Contains(listed.IO.Outputs, output{"video"})
+			if !isVideo || paid != (listed.OpenSource != nil && !*listed.OpenSource) {
 				continue
 			}
 			if out[listed.Name], err = fs.ReadFile(wheel, paths[listed.Name+".json"]); err != nil {

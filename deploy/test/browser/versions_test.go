@@ -60,7 +60,7 @@ func badge(p *browser.Page, template string) string {
 	return strings.Trim(p.Text(fmt.Sprintf(`getComputedStyle(document.querySelector(%q), "::after").content`, card)), `"`)
 }
 
-// With COMFYUME_TEST_OFFICIAL_TEMPLATES=true it also checks an official template, which downloads 530 MB.
+// With COMFYUME_TEST_OFFICIAL_TEMPLATES=true it also checks an official template, which downloads 720 MB.
 func TestTemplatesThatNeedANewerComfyUISaySo(t *testing.T) {
 	t.Parallel()
 	const graph = `{"version":0.4,"last_node_id":1,"last_link_id":0,"links":[],"extra":{%s},

@@ -22,24 +22,26 @@ func Docs() []Wheel {
 	}}
 }
 
-// TemplateWorkflows is the part of Templates with the workflows and their index, but no media. 4 MB.
+// TemplateWorkflows is the part of Templates with the workflows and their index, but no media. 6 MB.
 func TemplateWorkflows() Wheel { return Templates()[0] }
 
 // Templates are ComfyUI's own templates with their pictures, for /templates: the parts that
-// comfyui-workflow-templates 0.11.97 names. 530 MB, of which the workflows and the catalogue
-// are 4.
+// comfyui-workflow-templates 0.11.146 names. 720 MB, of which the workflows and the catalogue
+// are 6.
 func Templates() []Wheel {
 	part := func(name, version, sum string) Wheel {
 		return Wheel{Title: "official templates (" + name + ")", Distribution: "comfyui-workflow-templates-" + name, Version: version, SHA256: sum}
 	}
 	return []Wheel{
-		part("json", "0.1.123", "fc321960cfc4f52dddc3ee111f33489b167eb7958028eb5b6a7f3fa8865a385e"),
+		part("json", "0.1.169", "4a61b6a680f24d96914d6c92ad05190f3324bf138f7222b5e91fd1327e20b74f"),
 		part("media-image", "0.3.160", "d4a5c5541c7088f6adb1c7da41f5d7c1c14a037eda6a61cd8b4b76c251faaa93"),
 		part("media-video", "0.3.101", "6270fd61c8c3931b6f0031abac7d4c90ced624de6c7918bff85b89e6c3d7493c"),
 		part("media-api", "0.3.84", "c2d6a5999ac39e4f37f47ae231c92557defe5addb2cc6ab5c11410b4d5a2910a"),
 		part("media-other", "0.3.229", "ce3d98fa9d84b914c335fe5c9bc903cfefbe1932b1bc3cb6baef7f371b4bd435"),
 		part("media-assets-01", "0.1.48", "7733ed12867e95e6b8b39be20bcc73579c28e97e5a44086ffb977cc2c1c78c43"),
-		part("media-assets-02", "0.1.24", "ddc94f46da4987ec6e9a4ced6007eaaca126899beea6242ece786e49cd14b065"),
+		part("media-assets-02", "0.1.36", "2ddacdd76e2adec35c0a5c3b4aa009e827bd6892b2f3e8a61d28e2a9874f08c8"),
+		part("media-assets-03", "0.1.20", "2d8f5206c924343cbb10269578ddeed14893a3a368bcc806bfeea9afe48efde9"),
+		part("media-assets-04", "0.1.3", "bcdaa29ef98c4154b1002b2682b76161394a9551d742b7a85112d543ee89d944"),
 	}
 }
 

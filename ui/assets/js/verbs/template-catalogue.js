@@ -4,13 +4,11 @@ import { get, post } from "../feed.js";
 import { button } from "../parts/button.js";
 import { chooser } from "../parts/dialog.js";
 import { pill } from "../parts/pill.js";
-import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
-import { previewWithSpeed } from "../views/template-speed.js";
 import { bytes, count } from "../words.js";
-import { ask, operation } from "./do.js";
+import { operation } from "./do.js";
 import { openDialog } from "./form.js";
-import { addFaster, addFromComfyUI, chooseFiles, originOf } from "./templates.js";
+import { addFromComfyUI, chooseFiles, review } from "./templates.js";
 
 /** @typedef {API.OfficialtemplatesEntry} Entry */
 
@@ -34,47 +32,15 @@ async function load(place, waiting, request, show) {
   return place.replaceChildren(el("div.trouble", { "data-tone": "bad" }, el("p", { "aria-live": "polite" }, why), el("div.line", retry)));
 }
 
-/**
- * @param {Entry} entry
- * @param {object} [options]
- * @param {() => void} [options.closeCatalogue] Given if the catalogue is open behind the preview.
- * @param {() => void} [options.added]
- */
-function choose(entry, { closeCatalogue, added } = {}) {
+/** @type {(entry: Entry, added?: () => void) => void} Loads an official template, and offers to add it. */
+function choose({ name, title, description }, added) {
   const place = el("div"),
-    { name, title } = entry;
-  let addition; // the body of POST api/templates/add, once the preview has loaded
-  const box = openDialog({
-    title,
-    yes: isAdded(entry) ? undefined : "Add template",
-    no: closeCatalogue ? "Back" : "Cancel",
-    body: [el("p", entry.description), place],
-    do: async () => {
-      const answer = await ask(addition, "api/templates/add");
-      if (!answer) return false;
-      closeCatalogue?.();
-      added?.();
-      toast(answer.duplicate ? `You already have this template, as ${answer.title}.` : `Added ${answer.title}.`);
-      return true;
-    },
-  });
-  const add = box.querySelector("[data-yes]");
-  add?.toggleAttribute("disabled", true);
+    box = openDialog({ title, body: [el("p", description), place] });
   load(
     place,
     "Checking its models and licences…",
     () => post({ name }, "api/templates/official/preview"),
-    async ({ preview, file }) => {
-      addition = { name, title, file, origin: originOf(preview, name) };
-      place.replaceChildren(
-        await previewWithSpeed(preview, file, (faster) => {
-          box.addEventListener("close", () => addFaster(faster, { name, title }));
-          box.close();
-          closeCatalogue?.();
-        }),
-      );
-      add?.toggleAttribute("disabled", false);
-    },
+    (choice) => review({ name, title, file: choice.file }, { official: name, choice, description, added, loading: box }),
   );
 }
 
@@ -90,6 +56,7 @@ const card = (entry, press) =>
       el(
         "span.line.wrap",
         entry.paid ? pill("Paid service", "hold") : pill("Uses your GPUs"),
+        entry.not_in_eu && pill("Not licensed in the EU", "bad"),
         isAdded(entry)
           ? pill("Added", "go")
           : !entry.suggested && entry.size > 0 && el("span.quiet.small", `${bytes(entry.size)} of models`),
@@ -139,10 +106,9 @@ const browseCatalogue = operation("catalogue.list", () => {
     place,
     "Loading the catalogue… The first time can take a minute.",
     () => get("api/templates/official"),
-    ({ templates, skipped }) => {
+    ({ templates, skipped, fallback }) => {
       const results = el("div.stack");
-      const draw = () =>
-        results.replaceChildren(...sections(templates, search.value, (entry) => choose(entry, { closeCatalogue: () => box.close() })));
+      const draw = () => results.replaceChildren(...sections(templates, search.value, (entry) => choose(entry, () => box.close())));
       const search = el("input", {
         type: "search",
         "aria-label": "Search templates",
@@ -151,6 +117,9 @@ const browseCatalogue = operation("catalogue.list", () => {
       });
       place.replaceChildren(
         search,
+        fallback
+          ? el("p.quiet.small", "The catalogue for your ComfyUI version couldn't be downloaded. These templates may be older or newer.")
+          : "",
         results,
         skipped ? el("p.quiet.small", `${count(skipped, "entry", "entries")} in the catalogue couldn't be read.`) : "",
       );
@@ -178,7 +147,7 @@ export const offerOfficial = operation(
           return place.replaceChildren(
             el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."),
           );
-        box.addEventListener("close", () => choose(entry, { added }));
+        box.addEventListener("close", () => choose(entry, added));
         return box.close();
       },
     );

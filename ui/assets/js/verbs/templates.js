@@ -40,7 +40,7 @@ const closed = (box) => new Promise((resolve) => box.addEventListener("close", r
 const notice = (words, tone = "hold") => el("p.trouble", { "data-tone": tone }, words);
 
 /** @type {(preview: import("../views/template-preview.js").Preview, name: string) => object} What is recorded about an official template. */
-export const originOf = (preview, name) => ({
+const originOf = (preview, name) => ({
   catalogue: name,
   licences: [...new Set(preview.licences.map((l) => l.name).filter(Boolean))],
   min_comfyui: preview.comfyui.needed,
@@ -50,13 +50,14 @@ export const originOf = (preview, name) => ({
  * Previews a slow workflow's counterpart, and adds it once the instructor confirms.
  * @param {import("../views/template-speed.js").Counterpart} faster
  * @param {{ name: string, title?: string, replace?: string }} slow
+ * @param {() => void} [added]
  * @returns {Promise<unknown>} Resolves when the dialog closes.
  */
-export function addFaster(faster, slow) {
+export function addFaster(faster, slow, added) {
   const official = faster.source === "catalogue" ? faster.name : "";
   const name = official || `${(faster.name ?? slow.name).replace(/\.\w{3,4}$/, "")}_distilled`;
   const title = official ? faster.title : `${faster.title ?? slow.title} Distilled`;
-  return review({ name, title, file: faster.file, replace: slow.replace }, { official });
+  return review({ name, title, file: faster.file, replace: slow.replace }, { official, added });
 }
 
 let unprepared = false; // a template that was just added
@@ -73,16 +74,22 @@ function prepareAdded() {
  * @param {string} [options.position] Such as " (2 of 3)", when there are several files.
  * @param {string} [options.unreadable] Why the file couldn't be sent.
  * @param {string} [options.official] Its name in the official catalogue.
+ * @param {API.OfficialtemplatesChoice} [options.choice] Its preview from there, if that has been loaded.
+ * @param {string} [options.description]
+ * @param {HTMLDialogElement} [options.loading] A dialog to replace. If the instructor has closed it, nothing is shown.
+ * @param {() => void} [options.added]
  * @returns {Promise<unknown>} Resolves when the dialog closes.
  */
-async function review(addition, { position = "", unreadable = "", official = "" } = {}) {
+export async function review(addition, { position = "", unreadable = "", official = "", choice, description, loading, added } = {}) {
   const [why, read] = unreadable ? [unreadable, {}] : await post(addition, "api/templates/read");
+  if (loading && !loading.open) return undefined;
+  loading?.close();
   if (why) return closed(openDialog({ title: `Can't add ${addition.name}${position}`, body: notice(why, "bad") }));
   if (read.duplicate)
     return closed(
       openDialog({
         title: `Already added${position}`,
-        body: el("p", `${addition.name} is the same workflow as the template “${read.title}”.`),
+        body: el("p", `${addition.title ?? addition.name} is the same workflow as the template “${read.title}”.`),
       }),
     );
   const { name, replace } = addition;
@@ -94,6 +101,7 @@ async function review(addition, { position = "", unreadable = "", official = "" 
     yes: replace ? "Replace" : "Add template",
     no: position ? "Skip" : "Cancel",
     body: [
+      description && el("p", description),
       replace
         ? el(
             "p",
@@ -106,19 +114,24 @@ async function review(addition, { position = "", unreadable = "", official = "" 
       preview,
     ],
     do: async () => {
-      const added = await ask({ name, replace, title: title.value, file: read.file, origin }, "api/templates/add");
-      if (added) toast(`${replace ? "Replaced" : "Added"} ${added.title}.`);
-      unprepared ||= Boolean(added?.prepare);
+      const answer = await ask({ name, replace, title: title.value, file: read.file, origin }, "api/templates/add");
+      if (!answer) return false;
+      box.close();
+      added?.();
+      toast(answer.duplicate ? `You already have this template, as ${answer.title}.` : `${replace ? "Replaced" : "Added"} ${answer.title}.`);
+      unprepared ||= Boolean(answer.prepare);
       if (!position) prepareAdded();
-      return Boolean(added);
+      return true;
     },
   });
   const confirm = box.querySelector("[data-yes]"),
     done = closed(box);
   confirm?.toggleAttribute("disabled", true);
-  const request = official
-    ? post({ name: official }, "api/templates/official/preview")
-    : post(parseWorkflow(read.file), "api/templates/preview");
+  const request = choice
+    ? Promise.resolve(["", choice])
+    : official
+      ? post({ name: official }, "api/templates/official/preview")
+      : post(parseWorkflow(read.file), "api/templates/preview");
   request.then(async ([failure, answer]) => {
     if (official && !failure) origin = originOf(answer.preview, official);
     preview.replaceChildren(
@@ -132,7 +145,7 @@ async function review(addition, { position = "", unreadable = "", official = "" 
     confirm?.toggleAttribute("disabled", false);
   });
   await done;
-  return instead && addFaster(instead, { name, title: title.value, replace });
+  return instead && addFaster(instead, { name, title: title.value, replace }, added);
 }
 
 /** addTemplateFile previews a file and adds it. It takes the file, and optionally a template to replace and a position. */

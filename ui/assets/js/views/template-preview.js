@@ -81,6 +81,10 @@ function warnings(p) {
   const missing = p.missing_nodes.length > 6 ? [...p.missing_nodes.slice(0, 5), `${p.missing_nodes.length - 5} more`] : p.missing_nodes;
   return /** @type {[string, string][]} */ (
     [
+      p.licences.some((l) => l.not_in_eu) && [
+        "This template uses a model that isn't licensed in the EU, where Verda's GPUs are. Other countries may be excluded too. Read its licence before you add it.",
+        "bad",
+      ],
       p.comfyui.too_old && ["This template needs a newer ComfyUI than your GPUs run. Update ComfyUI before participants use it.", "bad"],
       missing.length > 0 && [`Your GPUs don't have these node types: ${list(missing)}.`, "bad"],
       p.models.some((m) => m.conflict) && [
