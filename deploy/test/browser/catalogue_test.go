@@ -50,7 +50,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	wait(board, ".catalogue input")
 	board.Type("ltx-2 distilled")
 	chooseOfficial(board, "Video", "video_ltx2_t2v_distilled")
-	for _, text := range []string{"A text prompt", "4.0 kB, plus 1 model of unknown size", "A model is gated.", "apache-2.0", "May restrict commercial use", "Needs 0.8.0 or later.", "Some exclude regions"} {
+	for _, text := range []string{"A text prompt", "4.0 kB, plus 1 model of unknown size", "A model is gated.", "apache-2.0", "May restrict commercial use", "Needs 0.25.0 or later.", "Some exclude regions"} {
 		board.WaitText(text)
 	}
 	keepBoth(board, "catalogue-preview", ".template-preview")
@@ -84,7 +84,7 @@ func TestTemplateThatExcludesTheEUSaysSoAndIsAddedOnce(t *testing.T) {
 	chooseFrom(board, "Add a template", "Browse official templates")
 	board.When(`document.querySelector("[data-official=` + name + `]")?.innerText.includes("Not licensed in the EU")`)
 	keep(board, "catalogue-not-in-eu")
-	board.ClickOn(`[data-official=`+name+`]`, 2)
+	board.DoubleClick(`[data-official=` + name + `]`)
 	board.WaitText("isn't licensed in the EU, where Verda's GPUs are")
 	board.WaitText("MiniMax H3 Community License")
 	keep(board, "catalogue-preview-not-in-eu")
@@ -98,7 +98,7 @@ func TestTemplateThatExcludesTheEUSaysSoAndIsAddedOnce(t *testing.T) {
 			? (window.additions++, Response.json({ ...await (await real(to, options)).json(), prepare: true }))
 			: real(to, options);
 	} ""`)
-	board.ClickOn(`dialog[open] [data-yes]`, 2)
+	board.DoubleClick(`dialog[open] [data-yes]`)
 	wait(board, "[data-key="+name+"]")
 	board.WaitText("Preparing templates for the Film page")
 	if got := board.Text(`[additions, tabs, document.querySelectorAll("dialog[open]").length].join()`); got != "1,1,0" {

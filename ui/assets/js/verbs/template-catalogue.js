@@ -56,10 +56,10 @@ const card = (entry, press) =>
       el(
         "span.line.wrap",
         entry.paid ? pill("Paid service", "hold") : pill("Uses your GPUs"),
-        entry.not_in_eu && pill("Not licensed in the EU", "bad"),
         isAdded(entry)
           ? pill("Added", "go")
           : !entry.suggested && entry.size > 0 && el("span.quiet.small", `${bytes(entry.size)} of models`),
+        entry.not_in_eu && pill("Not licensed in the EU", "bad"),
       ),
     ),
   );
