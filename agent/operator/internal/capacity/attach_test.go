@@ -3,6 +3,7 @@ package capacity_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -79,6 +80,28 @@ func TestClassGoesWithoutTheVolumeOnlyWhereTheSettingsAllow(t *testing.T) {
 		w.until("09:40")
 		if !instanceOffer(w.mock.Live()[0]).volume || w.working() != 1 {
 			t.Errorf("the volume wasn't tried again:%s", w.describeRows())
+		}
+	})
+}
+
+func TestADeletedDiskThatIsStillListedIsNoProblem(t *testing.T) {
+	atOddVerda(t, func(c *verdamock.Config) { c.DiskLag = 40 * time.Second }, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Volume: "models"})
+		w.planClass("08:40", "09:10", 2)
+		w.until("09:05")
+		for range 80 {
+			w.tick(15 * time.Second)
+			w.wantNoProblems()
+		}
+		w.wantMachines(2, 0)
+		w.wantNothingLeft()
+		for _, row := range w.tables.Operations().Renting.Machines {
+			if row.Stage != operations.StageDeleted {
+				t.Errorf("%s is still %v", row.Name, row.Stage)
+			}
+		}
+		if w.mock.Calls()["DELETE /volumes/{id}"] == 0 {
+			t.Errorf("no disk was deleted a second time: %v", w.mock.Calls())
 		}
 	})
 }
