@@ -11,8 +11,11 @@ import (
 // referencesName is the name of the template that is derived from templates.KleinEdit.
 const referencesName = "flux2_klein_image_from_references"
 
-// addReferences lists the derived template before its original.
+// addReferences lists the derived template before its original, unless this package's can't be adapted.
 func (x *index) addReferences() {
+	if _, err := x.workflow(referencesName, preview.Workshop{Library: &catalogue.Table{}}); err != nil {
+		return
+	}
 	if at := slices.IndexFunc(x.entries, func(e Entry) bool { return e.Name == templates.KleinEdit }); at >= 0 {
 		e := x.entries[at]
 		e.Name, e.Title, e.Size, x.forReferences = referencesName, "FLUX.2 Klein: Image from References", 0, referencesName

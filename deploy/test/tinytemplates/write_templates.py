@@ -44,6 +44,8 @@ def shrink(template: dict[str, Any], sizes: dict[int, int]) -> None:
     types = SIZE_NODES | {subgraph["id"] for subgraph in subgraphs}
     for graph in [template, *subgraphs]:
         for node in graph["nodes"]:
+            if node["type"] in types | {"ImageScaleToTotalPixels"}:
+                node.pop("widgets_values_named", None)  # It would override the new sizes.
             if node["type"] in types and "widgets_values" in node:
                 node["widgets_values"] = [
                     sizes.get(value, value) for value in node["widgets_values"]

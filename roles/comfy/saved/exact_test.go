@@ -69,6 +69,16 @@ func primitive(value, class, input string) []byte {
 	return flow(`{"id":2,"type":"PrimitiveNode","widgets_values":[`+value+`]},{"id":1,"type":"`+class+`","inputs":[{"name":"`+input+`","link":1}],"widgets_values":[]}`, `[1,2,0,1,0]`)
 }
 
+// gainedAnInput was saved before its node had "cfg".
+var gainedAnInput = single("Sample", `[7, "randomize", 17, 10], "widgets_values_named": {"seed": 7, "fixed": "randomize", "control_after_generate#1": "fixed", "length": 17, "bits": 10}`)
+
+func TestEditingANodeThatGainedAnInputKeepsItsOtherValues(t *testing.T) {
+	edited, err := saved.WithValues(gainedAnInput, exactClasses(t), []saved.Value{{Node: "1", Widget: "length", Value: "25"}})
+	if want := single("Sample", `[7,"randomize",25,1.5,10,false]`); err != nil || !bytes.Equal(edited, want) {
+		t.Errorf("got %s, %v; want %s", edited, err, want)
+	}
+}
+
 func TestExactPromptDoesWhatThePageDoes(t *testing.T) {
 	info := exactClasses(t)
 	for name, tt := range map[string]struct {
@@ -83,6 +93,7 @@ func TestExactPromptDoesWhatThePageDoes(t *testing.T) {
 		"a preview has no value":      {single("Size", `[32]`), `{'1':{'multiple':32}}`},
 		"a comparison isn't restored": {single("ImageCompare", `[{"before": "a.png"}]`), `{'1':{'view':{'__value__':['','']}}}`},
 		"a custom list's stale index": {single("CustomCombo", `["b", 0, "a", "b", ""]`), `{'1':{'choice':'b','index':1,'option1':'a','option2':'b','option3':''}}`},
+		"names beat positions":        {gainedAnInput, `{'1':{'bits':10,'cfg':1.5,'length':17,'seed':7,'tiled':false}}`},
 		"the server's patterns":       {single("Save", `["%year%/%width%"]`), `{'1':{'filename_prefix':'%year%/%width%'}}`},
 		"primitive text is expanded":  {primitive(`"{a}"`, "Text", "text"), `{'1':{'text':'a'}}`},
 		"a field isn't expanded":      {flow(`{"id":1,"type":"field","widgets_values":["{a|b}"]}`, "", withField), `{'1:5':{'text':'{a|b}'}}`},
@@ -107,10 +118,10 @@ func TestExactPromptDoesWhatThePageDoes(t *testing.T) {
 }
 
 func TestPromptPutsNoTextIntoNumberFields(t *testing.T) {
-	raw := single("Sample", `["auto", "fixed", "standard", "2.5"], "widgets_values_named": {"seed": 7, "length": "auto"}`)
+	raw := single("Sample", `["auto", "fixed", "standard", "2.5"]`)
 	nodes, err := saved.Prompt(raw, exactClasses(t))
 	got, _ := json.Marshal(nodes["1"].Inputs)
-	if want := `{"bits":8,"cfg":"2.5","length":9,"seed":7,"tiled":false}`; err != nil || string(got) != want {
+	if want := `{"bits":8,"cfg":"2.5","length":9,"tiled":false}`; err != nil || string(got) != want {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
 }
@@ -137,6 +148,7 @@ func TestExactPromptDeclinesWhatIsUncertain(t *testing.T) {
 			flow(`{"id":1,"type":"field","widgets_values":[null]}`, "", withField),
 		},
 		"saved with other settings": {
+			single("Plain", `["a"], "widgets_values_named": {"text": "a", "added": "b"}`),
 			single("Plain", `["a", "b"]`), single("Plain", `{"text": "a"}`), single("Sample", `[7, 9]`), single("Blend", `[7, "fixed"]`), single("Forced", `["a", null]`),
 			flow(`{"id":1,"type":"field"}`, "", strings.Replace(withField, `"type":"Text"`, `"type":"Load"`, 1)),
 		},

@@ -145,6 +145,7 @@ func (f *keyFinder) scanObject(raw json.RawMessage, members []rawjson.Span) {
 // scanNode names a saved node's values by its class and, in case that is unknown, by the inputs saved with it.
 func (f *keyFinder) scanNode(n *node) {
 	f.notePublicValues(n.Type)
+	n.NamedValues = nil // scan reads that copy, which may differ.
 	for field, value := range newMaker(document{&savedfile.Document{}}, f.info).widgets(n) {
 		if text, ok := rawjson.Text(value); ok {
 			f.add(field, text)

@@ -24,9 +24,10 @@ func paidServiceInfo(t *testing.T) *workflow.ObjectInfo {
 
 // documentsWithKeys have the word KEY wherever a key is.
 var documentsWithKeys = map[string]string{
-	"by position": `{"nodes":[{"type":"Paid","widgets_values":[18446744073709551615,"fixed","an environment","KEY","environment"]},{"type":"Note","widgets_values":["Use KEY."]}]}`,
-	"bypassed":    ` {"nodes":[{"type":"Paid","mode":4,"widgets_values":[1,"rain","KEY"]}]}`,
-	"by name":     `{"nodes":[{"type":"Unknown","widgets_values":{"api_key":"KEY"}}]}`,
+	"by position":             `{"nodes":[{"type":"Paid","widgets_values":[18446744073709551615,"fixed","an environment","KEY","environment"]},{"type":"Note","widgets_values":["Use KEY."]}]}`,
+	"bypassed":                ` {"nodes":[{"type":"Paid","mode":4,"widgets_values":[1,"rain","KEY"]}]}`,
+	"not in the copy by name": `{"nodes":[{"type":"Paid","widgets_values":[1,"rain","KEY"],"widgets_values_named":{"api_key":""}}]}`,
+	"by name":                 `{"nodes":[{"type":"Unknown","widgets_values":{"api_key":"KEY"}}]}`,
 	"not installed": `{"nodes":[{"type":"Unknown","inputs":[{"name":"image"},{"name":"seed","widget":{}},{"name":"api_key","widget":{}}],
 		"widgets_values":[1,"randomize","KEY"]}]}`,
 	"wired into a muted node": `{"nodes":[{"id":1,"type":"PrimitiveString","widgets_values":["KEY"]},

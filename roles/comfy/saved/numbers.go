@@ -16,7 +16,7 @@ func numberOf(value json.RawMessage) (n float64, ok bool) {
 }
 
 // restoreNumbers corrects the number fields that got another field's text, because the node was saved with other
-// widgets than its definition has. They take the copy that recent frontends save by name, or else their default.
+// widgets than its definition has. They take their default.
 func (m *maker) restoreNumbers(p placement) {
 	inputs := m.out[p.id].Inputs
 	for _, w := range newMaker(document{&savedfile.Document{}}, m.info).read(p.node).widgets { // the conversion has paid for this
@@ -26,13 +26,8 @@ func (m *maker) restoreNumbers(p placement) {
 		if _, isNumber := numberOf([]byte(text)); !needsNumber || !isText || isNumber {
 			continue
 		}
-		var named map[string]json.RawMessage
-		_ = json.Unmarshal(p.node.NamedValues, &named) // it may have none
-		delete(inputs, w.name)
-		for _, value := range []json.RawMessage{w.spec.Initial(), named[w.name]} {
-			if _, isNumber := numberOf(value); isNumber {
-				inputs[w.name] = value
-			}
+		if inputs[w.name] = w.spec.Default; w.spec.Default == nil {
+			delete(inputs, w.name)
 		}
 	}
 }

@@ -18,12 +18,18 @@ func isSet(value json.RawMessage) bool { return !rawjson.IsNull(value) }
 
 // weight is the fuel that reading a node's values costs. They are copied for each use of the
 // subgraph around the node, so a small file could otherwise take gigabytes.
-func weight(n *node) int { return (len(n.Values) + len(n.Properties.Models)) / 1024 }
+func weight(n *node) int {
+	return (len(n.Values) + len(n.NamedValues) + len(n.Properties.Models)) / 1024
+}
 
 // maxRows bounds the rows of a group. ComfyUI allows 20.
 const maxRows = 100
 
-// widgets are a node's values by input. They are saved without names, in the order of its class's inputs.
+// maxCopiedValues bounds the search in a node's values by name.
+const maxCopiedValues = 1000
+
+// widgets are a node's values by input. They are saved in the order of its class's inputs, which can change, and
+// by recent frontends also by name. That copy takes precedence, as it does in frontend 1.62 and later.
 // If they cannot be matched to the inputs, the conversion fails.
 func (m *maker) widgets(n *node) map[string]json.RawMessage { return m.read(n).out }
 
@@ -33,8 +39,14 @@ func (m *maker) read(n *node) *widgetReader {
 	}
 	r := &widgetReader{node: n, values: n.List(), out: map[string]json.RawMessage{}}
 	_ = json.Unmarshal(n.Values, &r.named) // as some packs save them
+	if copied, err := rawjson.ParseObject(n.NamedValues); err == nil && r.named == nil && len(copied) <= maxCopiedValues {
+		r.byName, r.copied, r.values = true, copied, nil
+	}
 	if class, ok := m.info.Class(n.Type); ok {
 		r.read("", class.Inputs)
+	}
+	for _, surplus := range slices.DeleteFunc(r.copied, isCopiedControl) {
+		r.values = append(r.values, surplus.Value)
 	}
 	if r.unmatched != "" && m.err == nil {
 		m.err = fmt.Errorf("can't match the saved values of node %s (%s) to its input %q; open the workflow in ComfyUI and save it again",
@@ -48,6 +60,8 @@ type widgetReader struct {
 	node      *node
 	values    []json.RawMessage          // those not yet read
 	named     map[string]json.RawMessage // used when values is empty
+	byName    bool                       // the values are read from copied
+	copied    rawjson.Object             // the members of widgets_values_named not yet read
 	out       map[string]json.RawMessage
 	unmatched string // the first input whose values could not be found
 
@@ -130,6 +144,9 @@ func (r *widgetReader) read(prefix string, inputs []workflow.InputSpec) {
 func (r *widgetReader) next(name string, in workflow.InputSpec) json.RawMessage {
 	v, o := r.named[name], optionsOf(in)
 	r.widgets = append(r.widgets, widget{name, in, len(r.consumed)})
+	if r.byName {
+		return r.nextByName(name, in)
+	}
 	if len(r.values) > 0 {
 		v = r.values[0]
 	}
@@ -146,6 +163,29 @@ func (r *widgetReader) next(name string, in workflow.InputSpec) json.RawMessage 
 		r.shifted = r.shifted || expected
 	}
 	return v
+}
+
+// nextByName is next for the copy by name. It keeps consumed in the order of today's inputs.
+func (r *widgetReader) nextByName(name string, in workflow.InputSpec) json.RawMessage {
+	take := func(matches func(rawjson.Field) bool, fallback json.RawMessage) json.RawMessage {
+		if at := slices.IndexFunc(r.copied, matches); at >= 0 {
+			fallback = r.copied[at].Value
+			r.copied = slices.Delete(r.copied, at, at+1)
+		}
+		r.consume(fallback)
+		return fallback
+	}
+	value := take(func(f rawjson.Field) bool { return f.Key == name }, in.Initial())
+	if optionsOf(in).hasControl(name) {
+		take(isCopiedControl, rawjson.Quote("fixed"))
+	}
+	return value
+}
+
+// isCopiedControl recognises "control after generate". A page may name it after its first mode, and numbers the rest.
+func isCopiedControl(f rawjson.Field) bool {
+	name, _, _ := strings.Cut(f.Key, "#")
+	return savedfile.IsControl(f.Value) && (strings.Contains(name, "control") || savedfile.IsControl(rawjson.Quote(name)))
 }
 
 // consume moves the next value to consumed, or adds fallback if there is none.
@@ -187,11 +227,11 @@ func (r *widgetReader) readRows(name string, group workflow.InputSpec) {
 // readUnknown keeps the values of an input of an unknown kind. There is no telling how many it has, so
 // the rest of the node is read from the copy by name that recent frontends save.
 func (r *widgetReader) readUnknown(name string) {
-	if len(r.values) > 0 {
-		if json.Unmarshal(r.node.NamedValues, &r.named) != nil || len(r.named) == 0 {
+	if len(r.values) > 0 || r.byName {
+		if json.Unmarshal(r.node.NamedValues, &r.named) != nil || len(r.named) == 0 && len(r.values) > 0 {
 			r.unmatched = cmp.Or(r.unmatched, name)
 		}
-		r.values = nil
+		r.values, r.byName, r.copied = nil, false, nil
 	}
 	for key, v := range r.named {
 		if key == name || strings.HasPrefix(key, name+".") {

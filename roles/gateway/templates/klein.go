@@ -32,7 +32,7 @@ func objectsIn(list any) (all []jsonObject, byID map[string]jsonObject) {
 
 // KleinReferences turns the two-image branch of KleinEdit into a workflow with its own width and height, whose
 // second image is optional. models are the diffusion model, text encoder and VAE; links has their addresses by name.
-// The node and link ids are those in the pinned package of official templates.
+// The node and link ids are those of the official template.
 func KleinReferences(official []byte, models [3]Model, links map[string]string) ([]byte, error) {
 	var doc jsonObject
 	if err := json.Unmarshal(official, &doc); err != nil {
@@ -50,6 +50,9 @@ func KleinReferences(official []byte, models [3]Model, links map[string]string) 
 	required := append(loaders, first, second, save, note, scheduler, guider, negative, wire["171"], wire["172"], wire["173"], wire["174"], wire["184"], wire["185"], wire["187"])
 	if len(inputs) != 7 || slices.ContainsFunc(required, func(o jsonObject) bool { return o == nil }) {
 		return nil, errors.New("the official Klein template has an unexpected layout")
+	}
+	for _, n := range append(required, host) {
+		delete(n, "widgets_values_named") // It would override the values that are set here.
 	}
 	const subgraphInputs, oneReference, twoReferences = -10, 112, 84
 	feed := func(link, from, slot int) {
