@@ -259,7 +259,7 @@ func shortTour(t *testing.T, p *browser.Page, label string) {
 	t.Helper()
 	firstVisit(t, p)
 	keep(p, label+"-9-second-person")
-	if strings.Contains(p.Text(stored), "SketchSlow") {
+	if strings.Contains(p.Text(stored)+p.Text(inDatabases), "SketchSlow") {
 		t.Error("the second person's browser holds the first one's work")
 	}
 	p.LoadGraph(slowGraph(2, 12, len(label), "fixed"))

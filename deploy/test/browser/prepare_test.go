@@ -111,6 +111,9 @@ func TestTemplateWithANodePackIsPreparedForTheFilmPage(t *testing.T) {
 	if got := tab.Text("window.attempts"); got != "5 tried, got: " {
 		t.Errorf("the pack's script: %s", got)
 	}
+	if got := tab.Text(inDatabases); strings.Contains(got, "%date:yyyy%") {
+		t.Errorf("the template was saved among the instructor's unsaved workflows: %.200s", got)
+	}
 	tab.Goto("about:blank") // ComfyUI's page keeps a core busy.
 
 	board = b.Window(t, browser.Options{URL: a.URL + "/admin/", FrontendLabel: "dashboard"})

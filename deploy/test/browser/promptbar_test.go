@@ -12,11 +12,14 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
 // pasteShots adds shots, and waits until the prompt bar has the first.
@@ -78,10 +81,16 @@ func TestSignOutClearsUnsentPromptsOverPlainHTTP(t *testing.T) {
 	chooseTemplate(p, "sketch_text_to_video")
 	typePrompt(p, "Unsent fog")
 	becomes(t, p, "String(("+kept+`).includes("Unsent fog"))`, "true")
+	p.Goto(proxy.URL + "/user001/")
+	p.WaitAppReady()
+	p.LoadGraph(strings.ReplaceAll(coreGraph(4), "tour", "Unsaved rain"))
+	hasWorkflow := func() bool { return strings.Contains(p.Read(inDatabases), "Unsaved rain") }
+	e2e.Until(t, 2*time.Minute, "the frontend keeps the workflow", hasWorkflow)
 	p.Goto(proxy.URL + "/logout")
 	p.Submit()
 	p.WaitText("You're signed out")
 	becomes(t, p, kept, "{}{}")
+	e2e.Until(t, 2*time.Minute, "the workflow is deleted", func() bool { return !hasWorkflow() })
 }
 
 func TestEachShotKeepsItsUnsentSettingsAndItsPlan(t *testing.T) {

@@ -181,7 +181,7 @@ func TestSecondPersonInOneBrowser(t *testing.T) {
 		p.CloseDialogs()
 		p.LoadGraph(strings.ReplaceAll(coreGraph(4), "tour", "canary-of-user001"))
 		e2e.Until(t, 2*time.Minute, "the frontend keeps a draft in the browser", func() bool {
-			return strings.Contains(p.Read(kept), "canary-of-user001")
+			return strings.Contains(p.Read(kept)+p.Read(inDatabases), "canary-of-user001")
 		})
 	})
 	t.Run("second", func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestSecondPersonInOneBrowser(t *testing.T) {
 		wait(p, "main.film")
 		p.Goto(a.URL + "/user002/")
 		p.WaitAppReady()
-		if strings.Contains(p.Text(stored), "canary-of-user001") {
+		if strings.Contains(p.Text(stored)+p.Text(inDatabases), "canary-of-user001") {
 			t.Error("the second person's browser holds the first one's draft")
 		}
 		judge(t, p, usual)
@@ -201,6 +201,18 @@ const (
 	kept   = `JSON.stringify({...localStorage}) + JSON.stringify({...sessionStorage})`
 	stored = kept + ` + JSON.stringify(window.app?.rootGraph?.serialize?.() ?? window.app?.graph?.serialize?.() ?? "")`
 )
+
+// inDatabases is every record in the browser's IndexedDB, where frontend 1.62 keeps unsaved workflows.
+const inDatabases = `(async () => {
+	const result = (request) => new Promise((done, fail) => Object.assign(request, { onsuccess: () => done(request.result), onerror: fail }));
+	const records = [];
+	for (const { name } of await indexedDB.databases()) {
+		const db = await result(indexedDB.open(name));
+		for (const store of db.objectStoreNames) records.push(await result(db.transaction(store).objectStore(store).getAll()));
+		db.close();
+	}
+	return JSON.stringify(records);
+})()`
 
 // What participants make cannot run a script in their page: not as a file that is opened, not inside another page.
 func TestMadeFilesDoNotScript(t *testing.T) {

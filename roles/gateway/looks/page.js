@@ -19,6 +19,7 @@ for (const name of ["localStorage", "sessionStorage"]) {
   });
   Object.defineProperty(window, name, { value: storage });
 }
+Object.defineProperty(window, "indexedDB", { value: undefined });
 Object.defineProperty(document, "cookie", { get: () => "", set: () => {} });
 localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page begins with one that no workshop can run
 

@@ -7,7 +7,7 @@ import (
 )
 
 // clearStorage deletes unsent prompts and unsaved workflows. Browsers ignore Clear-Site-Data over plain HTTP.
-const clearStorage template.JS = "localStorage.clear(); sessionStorage.clear();"
+const clearStorage template.JS = `localStorage.clear(); sessionStorage.clear(); indexedDB.deleteDatabase("comfy-workflow-drafts");`
 
 // SignedOutPage answers with the page that follows signing out, which clears the browser's storage.
 func SignedOutPage(ctx *fasthttp.RequestCtx) {

@@ -31,6 +31,11 @@ function isolate() {
     else intercepted.uploaded = true;
     return Response.json({ node_errors: {}, name: "" });
   };
+  // Frontend 1.62 keeps unsaved workflows in IndexedDB, and sends them to its other tabs.
+  IDBObjectStore.prototype.put = IDBObjectStore.prototype.delete = /** @this {IDBObjectStore} @returns {any} */ function () {
+    return this.count();
+  };
+  BroadcastChannel.prototype.postMessage = () => {};
   // Scripts read back what they store, so changes are kept in memory.
   const { getItem } = Storage.prototype,
     changes = new Map([localStorage, sessionStorage].map((storage) => [storage, new Map()]));
