@@ -55,11 +55,19 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
     canvas.ds.fitToBounds([x, y, right - x, bottom - y]);
     canvas.setDirty(true, true);
   };
+  // Since 1.61, the frontend shows only the running job of the open tab, and this page queues none itself.
+  const adopt = id => {
+    const store = document.getElementById("vue-app").__vue_app__.config.globalProperties.$pinia._s.get("execution");
+    store?.registerJobOwner?.(id, app.extensionManager.workflow.activeWorkflow);
+    return Boolean(store?.registerJobOwner);
+  };
   const pictures = async () => {
     const [[id, job] = []] = Object.entries(await ask("api/history?max_items=1"));
-    for (const [node, output] of Object.entries(job?.outputs ?? {})) {
-      app.api.dispatchEvent(new CustomEvent("executed", { detail: { node, display_node: node, output, prompt_id: id } }));
-    }
+    const replay = (type, detail) => app.api.dispatchEvent(new CustomEvent(type, { detail: { ...detail, prompt_id: id } }));
+    const adopted = job && adopt(id);
+    if (adopted) replay("execution_start");
+    for (const [node, output] of Object.entries(job?.outputs ?? {})) replay("executed", { node, display_node: node, output });
+    if (adopted) replay("execution_success");
     app.canvas.setDirty(true, true);
   };
 
@@ -72,6 +80,7 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
     if (!bar.isConnected) document.body.append(bar);
     if (!document.title.startsWith(now.name)) document.title = now.name + ": ComfyUI";
     if (!ready() || now.work === shown) return;
+    if (shown === undefined) app.api.addEventListener("execution_start", ({ detail }) => adopt(detail.prompt_id));
     await open();
     shown = now.work;
     await pictures();
