@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fasthttp/websocket"
+
 	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/gpu"
 	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
@@ -132,8 +134,30 @@ func (s *scripted) hookRoutes(mux *http.ServeMux) {
 	})
 }
 
+func (s *scripted) greetSelfCheck(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var err error
+	if s.checkSocket, err = new(websocket.Upgrader).Upgrade(w, r, nil); err == nil {
+		_ = s.checkSocket.WriteMessage(websocket.TextMessage, []byte(`{"type":"status","data":{}}`)) // The worker may have gone.
+	}
+}
+
 // passSelfCheck does what the self-check's nodes do.
-func (s *scripted) passSelfCheck() {
+func (s *scripted) passSelfCheck(request []byte) {
+	var prompt struct {
+		ID string `json:"prompt_id"`
+	}
+	s.mu.Lock()
+	if socket := s.checkSocket; socket != nil && json.Unmarshal(request, &prompt) == nil {
+		s.checkSocket = nil
+		go func() {
+			_ = socket.WriteMessage(websocket.TextMessage, []byte(strings.ReplaceAll(sayOver, "ID", prompt.ID))) // The worker may have gone.
+			_, _, _ = socket.ReadMessage()                                                                       // It returns when the worker closes the socket.
+			_ = socket.Close()
+		}()
+	}
+	s.mu.Unlock()
 	const name = "comfyume-self-check.txt"
 	text, err := os.ReadFile(filepath.Join(s.host.JobDir(), name))
 	if err := errors.Join(err, os.WriteFile(filepath.Join(s.host.JobDir(), "output", name), text, 0o600)); err != nil {

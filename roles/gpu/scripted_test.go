@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/fasthttp/websocket"
 	"github.com/google/uuid"
 )
 
@@ -42,9 +43,10 @@ type scripted struct {
 	failQueue   func()            // if set, the next GET /queue calls it and then fails
 	history     map[string]string // by prompt id
 	interrupted []string
-	last        []byte // body of the last prompt
-	saidOver    bool   // it has sent that prompt's last event
-	selfCheck   bool   // the current job is the self-check
+	last        []byte          // body of the last prompt
+	saidOver    bool            // it has sent that prompt's last event
+	selfCheck   bool            // the current job is the self-check
+	checkSocket *websocket.Conn // the self-check's
 }
 
 func newScripted(t *testing.T, be backend) *scripted {
@@ -85,7 +87,13 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 		}
 		io.WriteString(w, body)
 	})
-	mux.HandleFunc("GET /ws", s.socket)
+	mux.HandleFunc("GET /ws", func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Query().Get("clientId"), "self-check") {
+			s.greetSelfCheck(w, r)
+			return
+		}
+		s.socket(w, r)
+	})
 	mux.HandleFunc("GET /api/view", func(w http.ResponseWriter, r *http.Request) { s.view(w, r) })
 	mux.HandleFunc("GET /api/queue", func(w http.ResponseWriter, _ *http.Request) {
 		s.mu.Lock()
@@ -132,7 +140,7 @@ func (s *scripted) posts(mux *http.ServeMux) {
 		s.last, s.saidOver = raw, false
 		s.mu.Unlock()
 		if selfCheck {
-			s.passSelfCheck()
+			s.passSelfCheck(raw)
 			s.accept(w, "self-check")
 			return
 		}

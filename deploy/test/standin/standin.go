@@ -60,7 +60,7 @@ func (o Options) inspectPrompts(next http.Handler) http.HandlerFunc {
 		if o.OnPrompt != nil {
 			o.OnPrompt(body)
 		}
-		if o.Broken && bytes.Contains(body, o.BrokenBy) && !bytes.Contains(body, []byte("ComfyumeSelfCheckSaver")) {
+		if o.Broken && bytes.Contains(body, o.BrokenBy) && !bytes.Contains(body, []byte("ComfyumeSelfCheck")) {
 			http.Error(w, `{"error":{"type":"invalid_prompt","message":"this release is broken"},"node_errors":{}}`, http.StatusBadRequest)
 			return
 		}

@@ -32,6 +32,7 @@ type Frame struct {
 	Format  uint32
 	Meta    json.RawMessage
 	Node    string
+	Prompt  string // of progress text, after SplitTextPrompt
 	Payload []byte
 	Raw     []byte
 }
@@ -81,6 +82,19 @@ func ParseFrame(raw []byte) (Frame, error) {
 		f.Meta, f.Payload, f.Format = meta, rest, formatOf(m.ImageType)
 	}
 	return f, nil
+}
+
+// SplitTextPrompt converts progress text that begins with its prompt's ID to the short layout. A server
+// sends that to clients that ask for supports_progress_text_metadata. The layouts can be told apart,
+// because no text begins with four bytes that are small enough to be a length.
+func (f Frame) SplitTextPrompt() Frame {
+	node, text, ok := cutCounted(f.Payload)
+	if f.Event != EventText || !ok {
+		return f
+	}
+	short := NewText(string(node), string(text))
+	short.Prompt = f.Node
+	return short
 }
 
 // NewPreview makes the older preview frame, which every client understands.
@@ -150,6 +164,9 @@ func (f Frame) AnimationFrame() (header, image []byte, ok bool) {
 // PromptID returns the prompt named in the metadata, if there is one. Nodes that do not know
 // their prompt send an empty ID.
 func (f Frame) PromptID() (string, bool) {
+	if f.Event == EventText {
+		return f.Prompt, f.Prompt != ""
+	}
 	id, named := Message{Data: f.Meta}.PromptID()
 	return id, named && id != ""
 }

@@ -2,6 +2,7 @@ package events_test
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/ahelme/comfyume/roles/comfy/events"
@@ -116,4 +117,25 @@ func FuzzParseFrame(f *testing.F) {
 			t.Errorf("downgraded frame cannot be read: %v", err)
 		}
 	})
+}
+
+func TestBothLayoutsOfTextAreToldApart(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	text := func() string {
+		const letters = "\t\n 19:aZé"
+		out := make([]byte, random.IntN(12))
+		for i := range out {
+			out[i] = letters[random.IntN(len(letters))]
+		}
+		return string(out)
+	}
+	for range 2000 {
+		prompt, short := text(), events.NewText(text(), text())
+		if got := short.SplitTextPrompt(); got.Prompt != "" || !bytes.Equal(got.Raw, short.Raw) {
+			t.Fatalf("%q became %+v", short.Raw, got)
+		}
+		if got := events.NewText(prompt, string(short.Raw[4:])).SplitTextPrompt(); got.Prompt != prompt || !bytes.Equal(got.Raw, short.Raw) {
+			t.Fatalf("%q of prompt %q became %+v", short.Raw, prompt, got)
+		}
+	}
 }

@@ -42,7 +42,7 @@ func Open(ctx context.Context, c *client.Client, id string) (*Link, error) {
 		l.ID = uuid.NewString()
 	}
 	var err error
-	l.socket, err = c.Dial(ctx, l.ID, map[string]any{"supports_preview_metadata": true})
+	l.socket, err = c.Dial(ctx, l.ID, map[string]any{"supports_preview_metadata": true, "supports_progress_text_metadata": true})
 	return l, err
 }
 
@@ -100,6 +100,7 @@ func (l *Link) deliver(e client.Event) {
 	var id string
 	var named bool
 	if e.Frame != nil {
+		*e.Frame = e.Frame.SplitTextPrompt()
 		id, named = e.Frame.PromptID()
 	} else {
 		id, named = e.Message.PromptID()

@@ -17,6 +17,7 @@ func NewSelfCheckLibrary() *Library {
 		Class{Name: "ComfyumeSelfCheckLoader", module: module, inputs: []input{text("name"), text("outside")}, outputs: []string{"STRING"}, Run: selfCheckLoad},
 		Class{Name: "ComfyumeSelfCheckModel", module: module, inputs: []input{text("name")}, outputs: []string{"STRING", "MODEL"}, Run: selfCheckModel},
 		Class{Name: "ComfyumeSelfCheckSaver", module: module, inputs: []input{text("name"), text("text")}, outputs: []string{}, output: true, Run: selfCheckSave},
+		Class{Name: "ComfyumeSelfCheckWaiter", module: module, inputs: []input{text("name"), text("ending")}, outputs: []string{}, output: true, Run: selfCheckWait},
 	)
 }
 
@@ -33,6 +34,19 @@ func selfCheckLoad(c *Call) (Result, error) {
 // selfCheckModel gives each load its own ID.
 func selfCheckModel(c *Call) (Result, error) {
 	return Result{Outputs: []any{c.text("name") + rand.Text(), nil}}, nil
+}
+
+// selfCheckWait saves a file and ends as it is told to. Sketch runs one node at a time, so none can outlive its job.
+func selfCheckWait(c *Call) (Result, error) {
+	result, err := selfCheckSave(c)
+	switch c.text("ending") {
+	case "failure":
+		return result, Raise("RuntimeError", "the self-check's node failed as planned")
+	case "late":
+		<-c.Ctx.Done()
+		return result, ErrInterrupted
+	}
+	return result, err
 }
 
 func selfCheckSave(c *Call) (Result, error) {

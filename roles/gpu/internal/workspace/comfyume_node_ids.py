@@ -242,17 +242,14 @@ class NodeIDs:
         return value
 
     def restore_progress_text(self, frame: bytes) -> bytes:
-        """Restores the ID in a binary message: its length in four bytes, the ID, then the text."""
+        """Restores the ID in a binary message: its length in four bytes, the ID, then the text.
+        For a client that asks, the prompt's ID comes first in the same form."""
+        end = 4 + int.from_bytes(frame[:4], "big")
+        if len(frame) >= end + 4 + int.from_bytes(frame[end : end + 4], "big"):  # No text begins with so small a number.
+            return frame[:end] + self.restore_first_field(frame[end:])
+        return self.restore_first_field(frame)
+
+    def restore_first_field(self, frame: bytes) -> bytes:
         end = 4 + int.from_bytes(frame[:4], "big")
         original = self.restore(frame[4:end].decode(errors="replace")).encode()
         return len(original).to_bytes(4, "big") + original + frame[end:]
-
-
-class UnchangedIDs(NodeIDs):
-    """For a ComfyUI without node packs. Its own nodes remember nothing by ID."""
-
-    def renumber(self, prompt: dict[str, Any], extra_data: dict[str, Any], outputs: list[str]) -> tuple[Any, Any, list[str]]:
-        return prompt, extra_data, outputs
-
-    def restore(self, value: Any, within_text: bool = True) -> Any:
-        return value

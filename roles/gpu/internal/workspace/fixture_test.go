@@ -53,6 +53,7 @@ type machine struct {
 	checkJob  func(input string) (output string, saves bool)
 	killed    int  // calls of EndChildren
 	liveAtEnd bool // input/marker was still in place at the last of them
+	waiters   waiters
 }
 
 func newMachine(t *testing.T, share string, options ...func(*workspace.Config)) *machine {
@@ -121,6 +122,9 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case m.busy:
 		http.Error(w, "A job is running.", http.StatusConflict)
 		return
+	case r.URL.Path == "/ws":
+		m.waiters.connect(m.t, w, r)
+		return
 	case r.URL.Path == "/api/comfyume/begin":
 		var asked struct {
 			Keys        map[string]string
@@ -135,6 +139,10 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/api/comfyume/end":
 		answer = map[string]any{"bypassed": m.bypassed}
 	case r.URL.Path == "/api/prompt":
+		answer = map[string]any{"prompt_id": "check", "number": 1}
+		if m.waiters.play(m, r) {
+			break
+		}
 		const name = "comfyume-self-check.txt"
 		if text, saves := m.checkJob(read(m.job(name))); saves {
 			if err := os.WriteFile(m.job("output/"+name), []byte(text), 0o600); err != nil {
@@ -143,7 +151,6 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				m.t.Error(err)
 			}
 		}
-		answer = map[string]any{"prompt_id": "check", "number": 1}
 	}
 	if err := json.NewEncoder(w).Encode(answer); err != nil {
 		m.t.Error(err)

@@ -24,6 +24,9 @@ var framesSource []byte
 //go:embed comfyume_loras.py
 var lorasSource []byte
 
+//go:embed comfyume_tasks.py
+var tasksSource []byte
+
 // HookName is the file name of the custom node that works with the Host.
 const HookName = "comfyume_workspace.py"
 
@@ -51,6 +54,8 @@ type report struct {
 	Bypassed []string `json:"bypassed"`
 	// FramesUnlimited means that the limit on earlier jobs' frames doesn't work with this ComfyUI's cache.
 	FramesUnlimited bool `json:"frames_unlimited"`
+	// StillRunning means that one of the job's asynchronous nodes did not end when it was cancelled.
+	StillRunning bool `json:"still_running"`
 }
 
 // period is a start and an end in Unix nanoseconds.
@@ -64,6 +69,7 @@ func (h *Host) installHook() error {
 		filepath.Join(h.runtime, "lib", "comfyume_node_ids.py"): nodeIDsSource,
 		filepath.Join(h.runtime, "lib", "comfyume_frames.py"):   framesSource,
 		filepath.Join(h.runtime, "lib", "comfyume_loras.py"):    lorasSource,
+		filepath.Join(h.runtime, "lib", "comfyume_tasks.py"):    tasksSource,
 	} {
 		if err := errors.Join(makeDir(filepath.Dir(name), 0o755), os.WriteFile(name, source, 0o600), os.Chmod(name, 0o644)); err != nil {
 			return err

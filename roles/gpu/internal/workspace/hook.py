@@ -3,7 +3,8 @@
 The agent swaps the job's folders, then calls POST /comfyume/begin. It calls POST /comfyume/end
 before it swaps them again. In between, this module keys ComfyUI's caches by user, gives the user's
 nodes their own IDs, runs prompts that a node pack queues under the job's own ID, and notes what each
-node wrote or downloaded, and which LoRAs did not fit.
+node wrote or downloaded, and which LoRAs did not fit. It cancels the job's asynchronous nodes when
+the job is stopped, fails or ends.
 
 It replaces several internal functions of ComfyUI, so the agent tests it at every start.
 """
@@ -36,13 +37,15 @@ import nodes
 import psutil
 from aiohttp import web
 from comfy.cli_args import args as command_line
+from comfy.model_management import InterruptProcessingException
 from comfy_execution.graph_utils import is_link
 from server import PromptServer
 
 sys.path.append(os.path.join(os.path.dirname(os.path.dirname(__file__)), "lib"))
 from comfyume_frames import FrameLimit
 from comfyume_loras import LoRACheck
-from comfyume_node_ids import NodeIDs, UnchangedIDs
+from comfyume_node_ids import NodeIDs
+from comfyume_tasks import JobTasks
 
 # Values of these types hold their data in memory. Any other may be the path of a temporary file.
 IN_MEMORY_TYPES = {"IMAGE", "MASK", "LATENT", "CONDITIONING", "AUDIO", "MODEL", "CLIP", "VAE", "INT", "FLOAT", "BOOLEAN"}
@@ -68,6 +71,7 @@ class Job:
     ids: NodeIDs
     clear_caches: bool  # the cache patches do not work in this ComfyUI
     called: set[str] = dataclasses.field(default_factory=set)  # patches
+    tasks: JobTasks = dataclasses.field(default_factory=lambda: JobTasks(nodes.interrupt_processing))
     client_id: str | None = None
     prompts: int = 0
     closed: bool = False  # it failed, was interrupted or has reported its end
@@ -136,6 +140,15 @@ def node_class(prompt: Any, node_id: str) -> Any:
     return nodes.NODE_CLASS_MAPPINGS[prompt.get_node(node_id)["class_type"]]
 
 
+def is_paid(node: Any) -> bool:
+    return str(getattr(node, "RELATIVE_PYTHON_MODULE", "")).startswith("comfy_api_nodes.")
+
+
+def text_output_is_linked(prompt: Any, node_id: str) -> bool:
+    texts = [[node_id, slot] for slot, kind in enumerate(node_class(prompt, node_id).RETURN_TYPES) if kind == "STRING"]
+    return any(value in texts for other in prompt.all_node_ids() for value in prompt.get_node(other)["inputs"].values() if is_link(value))
+
+
 async def node_signature(self: Any, prompt: Any, node_id: str, *args: Any, **kwargs: Any) -> list[Any]:
     """Adds the node's key, which every node after it inherits."""
     return [*await plain_node_signature(self, prompt, node_id, *args, **kwargs), cache_key(node_id)]
@@ -147,7 +160,10 @@ async def result_signature(self: Any, prompt: Any, node_id: str, *args: Any, **k
     if job is None:
         return signature, None
     job.signatures[node_id] = hash(signature)
-    if getattr(node_class(prompt, node_id), "OUTPUT_NODE", False):
+    node = node_class(prompt, node_id)
+    if is_paid(node):  # Running it again costs money. Its results are in memory, but a text may name a file.
+        return signature, expired.get(hash(signature)) if text_output_is_linked(prompt, node_id) else None
+    if getattr(node, "OUTPUT_NODE", False):
         return signature, job.id
     return signature, expired.get(hash(signature))
 
@@ -236,22 +252,36 @@ def receives_user_content(current: Job, prompt: Any, node_id: str) -> bool:
     return False
 
 
+async def execute_unless_cancelled(current: Job, prompt: Any, node_id: str, run: Callable[[], Any]) -> Any:
+    """Runs a node, and cancels the job's other nodes if it fails or the job was stopped meanwhile."""
+    result = execution.ExecutionResult.FAILURE, {"node_id": prompt.get_real_node_id(node_id)}, InterruptProcessingException()
+    if not current.tasks.cancelled:
+        with contextlib.suppress(asyncio.CancelledError):  # It would end ComfyUI's thread for prompts.
+            result = await run()
+    if current.tasks.cancelled or result[0] == execution.ExecutionResult.FAILURE:
+        current.tasks.cancel_now()
+    return result
+
+
 async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *args: Any, **kwargs: Any) -> Any:
     global node_started
     frame_limit.before_node(caches)
     current, calls, started = job, network_calls, time.time_ns()
     node_started = time.monotonic()
     verdicts = lora_check.before_node()
-    result = await plain_execute(prompt_server, prompt, caches, node_id, *args, **kwargs)
+    run = functools.partial(plain_execute, prompt_server, prompt, caches, node_id, *args, **kwargs)
     if current is None:
-        return result
+        return await run()
+    result = await execute_unless_cancelled(current, prompt, node_id, run)
     if verdicts:
         current.loras.setdefault(prompt.get_display_node_id(node_id), {}).update(verdicts)
     new_files = workspace_files(current) - current.files
     if new_files:
         current.files |= new_files
         current.written.setdefault(current.ids.restore(prompt.get_display_node_id(node_id)), []).extend(sorted(new_files))
-    if new_files or inherits_transient(current, prompt, node_id):
+    node = node_class(prompt, node_id)
+    saves_in_background = is_paid(node) and getattr(node, "OUTPUT_NODE", False)  # Another node may be credited with its files.
+    if new_files or saves_in_background or inherits_transient(current, prompt, node_id):
         current.transient.add(node_id)
     if network_calls != calls and result[0] == execution.ExecutionResult.SUCCESS and not receives_user_content(current, prompt, node_id):
         current.downloads.append((started, time.time_ns()))
@@ -268,11 +298,12 @@ def names_shared_memory(value: Any, depth: int = 6) -> bool:
     return False
 
 
-def get_output_data(*args: Any, **kwargs: Any) -> Any:
-    """Sees a node's inputs once its links have been resolved."""
+async def get_output_data(*args: Any, **kwargs: Any) -> Any:
+    """Sees a node's inputs once its links have been resolved, and the tasks that it starts."""
     if names_shared_memory([args, kwargs]):
         mark_shared_memory()
-    return plain_get_output_data(*args, **kwargs)
+    with job.tasks.track() if job else contextlib.nullcontext():
+        return await plain_get_output_data(*args, **kwargs)
 
 
 def watch_shared_memory(event: str, args: tuple[Any, ...]) -> None:
@@ -327,6 +358,7 @@ def close_job(current: Job) -> None:
     with queue.mutex:
         current.closed = True
         queue.wipe_queue()
+    current.tasks.cancel()
 
 
 def task_done(*args: Any, **kwargs: Any) -> None:
@@ -365,7 +397,7 @@ def send_sync(event: Any, data: Any, *args: Any, **kwargs: Any) -> None:
 
 @web.middleware  # type: ignore[untyped-decorator]
 async def stop_whole_job(request: Any, handler: Any) -> Any:
-    """An interrupt can arrive between two of a job's prompts, where ComfyUI would ignore it."""
+    """ComfyUI would ignore an interrupt between two of a job's prompts, or while its nodes wait for a service."""
     if request.method == "POST" and request.path in ("/interrupt", "/api/interrupt") and job and job.prompts:
         body = await request.read()
         if job and job.id.encode() in body:
@@ -445,7 +477,29 @@ class SelfCheckSaver:
         return ()
 
 
-SELF_CHECK_NODES = {"ComfyumeSelfCheckLoader": SelfCheckLoader, "ComfyumeSelfCheckModel": SelfCheckModel, "ComfyumeSelfCheckSaver": SelfCheckSaver}
+class SelfCheckWaiter:
+    """Waits as a paid node does, but never looks at the interrupt flag. Meanwhile, it keeps writing
+    its name and the job's key into a file and a status text."""
+
+    RETURN_TYPES = ()
+    FUNCTION = "wait"
+    OUTPUT_NODE = True
+
+    @classmethod
+    def INPUT_TYPES(cls) -> dict[str, Any]:
+        return {"required": {"name": ("STRING",), "ending": ("STRING",)}, "hidden": {"key": "API_KEY_COMFY_ORG"}}
+
+    async def wait(self, name: str, ending: str, key: str | None) -> tuple[()]:
+        for _ in range(3000 if ending == "late" else 3):
+            SelfCheckSaver().save(name, name)
+            server.send_progress_text(f"{name} {key}", name)
+            await asyncio.sleep(0.01)
+        if ending == "failure":
+            raise InterruptProcessingException()  # Any other exception would put a traceback into the log.
+        return SelfCheckSaver().save(f"{name}.finished", "")
+
+
+SELF_CHECK_NODES = {f"Comfyume{node.__name__}": node for node in (SelfCheckLoader, SelfCheckModel, SelfCheckSaver, SelfCheckWaiter)}
 
 # Libraries that expect their files and child processes to last
 
@@ -525,8 +579,7 @@ async def begin(request: Any) -> Any:
     if asked.get("self_check"):
         nodes.NODE_CLASS_MAPPINGS.update(SELF_CHECK_NODES)
         freeze_startup_objects()
-    has_packs = any(str(getattr(node, "RELATIVE_PYTHON_MODULE", "")).startswith("custom_nodes") for node in nodes.NODE_CLASS_MAPPINGS.values())
-    ids = (NodeIDs if has_packs else UnchangedIDs)(asked["no_files"], {node_id for node_id, key in asked["keys"].items() if key == ""})
+    ids = NodeIDs(asked["no_files"], {node_id for node_id, key in asked["keys"].items() if key == ""})
     job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"], asked["no_files"], ids, asked.get("clear_caches", False))
     job.files = workspace_files(job)
     return web.json_response({})
@@ -547,17 +600,19 @@ def forget_job_state() -> None:
 async def end(request: Any) -> Any:
     global job
     asked = await request.json()
+    report: dict[str, Any] = {}
+    if job and asked["id"] in ("", job.id) and busy() is None and not await job.tasks.finish():
+        report["still_running"] = True
     with queue.mutex:
         if (refusal := busy()) is not None:
             return refusal
         if job and asked["id"] not in ("", job.id):  # a late request about an earlier job
             return web.json_response({})
         ended, job = job, None
-    report: dict[str, Any] = {}
     if ended is not None:
         ended_jobs.append(ended.id)
         expired.update({ended.signatures[node_id]: ended.id for node_id in ended.transient if node_id in ended.signatures})
-        report = {"prompts": ended.prompts, "written": ended.written, "downloads": ended.downloads, "frames_unlimited": frame_limit.failed}
+        report |= {"prompts": ended.prompts, "written": ended.written, "downloads": ended.downloads, "frames_unlimited": frame_limit.failed}
         report["bypassed"] = [label for label in patches if label not in ended.called]
         unapplied = lora_check.after_job(ended.loras, ended.signatures)
         if entry := queue.history.get(ended.id):

@@ -144,27 +144,32 @@ func (j *Job) mount(home *home) (beginRequest, error) {
 	}, nil
 }
 
+var errStillRunning = errors.New("one of the job's nodes kept running after it was cancelled")
+
 // End kills what the job left running and puts the idle workspace back. It fails while ComfyUI is
-// still running the job, and may be called again.
+// still running the job, and may be called again. If a node outlives the job, only a restart helps.
 func (j *Job) End(ctx context.Context) error {
 	j.ending.Lock()
 	defer j.ending.Unlock()
 	h := j.host
 	h.mu.Lock()
-	mounted, reported, process, helpers := h.mounted == j, j.report != nil, j.run.process, j.run.helpers
+	mounted, ended, process, helpers := h.mounted == j, j.report, j.run.process, j.run.helpers
 	h.mu.Unlock()
 	if !mounted {
 		return nil
 	}
-	if !reported {
+	if ended == nil {
 		r, err := h.callEnd(ctx, j.id)
 		if err != nil {
 			return err
 		}
 		h.mu.Lock()
-		j.report = &r
+		j.report, ended = &r, &r
 		h.mu.Unlock()
 		h.framesUnlimited.Store(r.FramesUnlimited)
+	}
+	if ended.StillRunning {
+		return errStillRunning
 	}
 	if err := process.EndChildren(ctx, helpers); err != nil {
 		return fmt.Errorf("could not stop the job's child processes: %w", err)

@@ -12,6 +12,8 @@ func TestFrameLimit(t *testing.T) { runPythonTests(t, "testdata/test_frames.py")
 
 func TestLoRACheck(t *testing.T) { runPythonTests(t, "testdata/test_loras.py") }
 
+func TestJobTasks(t *testing.T) { runPythonTests(t, "testdata/test_tasks.py") }
+
 func runPythonTests(t *testing.T, script string) {
 	python, err := exec.LookPath("python3")
 	if err != nil || exec.Command(python, "-c", "import sys; sys.exit(sys.version_info < (3, 10))").Run() != nil {

@@ -49,13 +49,10 @@ func (h *Host) CheckRelease(ctx context.Context) error {
 	if c.info, err = c.client.ObjectInfo(ctx); err != nil {
 		return fmt.Errorf("could not read ComfyUI's list of nodes: %w", err)
 	}
-	if c.socket, err = c.client.Dial(ctx, c.clientID, nil); err != nil {
-		return fmt.Errorf("could not connect to ComfyUI's WebSocket: %w", err)
+	if c.socket, err = h.dial(ctx, c.clientID); err != nil {
+		return err
 	}
-	defer func() { _ = c.socket.Close() }()       // It cannot fail.
-	if _, err := c.socket.Read(ctx); err != nil { // ComfyUI sends its status once it has registered the socket.
-		return fmt.Errorf("no WebSocket message was received from ComfyUI: %w", err)
-	}
+	defer func() { _ = c.socket.Close() }() // It cannot fail.
 	defer h.discard(h.plantedDir())
 	for _, step := range []func(context.Context) error{c.plant, c.checkFirstUploads, c.checkCancel, c.checkPrivacy, c.checkSecondUploads, c.checkModelCache} {
 		if err := step(ctx); err != nil {

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/comfy"
 )
 
 // loaderCachePack gives ComfyUI's own loaders a process-wide cache. POST /cache chooses which one, so
@@ -70,5 +72,24 @@ func TestRealReleaseCheckRejectsLoadersThatCacheByPath(t *testing.T) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		})
+	}
+}
+
+// Without the hook's help, ComfyUI before 0.48 ends a job's tasks, but only stops a node that checks for it.
+func TestRealReleaseCheckRejectsNodesThatOutliveTheirJob(t *testing.T) {
+	e2e.RequireComfyUI(t)
+	r := newAlteredRelease(t, alteration{})
+	module := filepath.Join(r.host.HookDir(), "..", "lib", "comfyume_tasks.py")
+	write(t, module, read(module)+"\nJobTasks.add = lambda self, work: None\n")
+	r.sketch = startWithHook(t, r.host, "--cache-ram", "2", "100000")
+	var stats comfy.SystemStats
+	(&e2e.Client{Base: r.sketch}).JSON(t, "GET", "/system_stats", nil, &stats)
+	want := "a waiting node ran to its end after Stop"
+	if operations.LeavesTasksRunning(stats.System.ComfyUIVersion) {
+		want = "a node kept running after its job, and wrote a file into the next user's job"
+	}
+	err := r.host.CheckRelease(t.Context())
+	if t.Logf("ComfyUI %s without the hook's cancellation: %v", stats.System.ComfyUIVersion, err); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }

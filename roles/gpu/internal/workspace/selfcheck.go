@@ -30,6 +30,7 @@ func (e *CheckError) Error() string { return "the workspace self-check failed: "
 const (
 	checkFile   = "comfyume-self-check.txt"
 	outsideText = "outside"
+	checkPoll   = 10 * time.Millisecond
 )
 
 // cacheError is a failed self-check that clearing ComfyUI's caches after each job may cure.
@@ -67,6 +68,9 @@ func (h *Host) selfCheck(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
+	if err := h.checkWaitingNodes(ctx); err != nil {
+		return err
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r.checked = true
@@ -87,10 +91,7 @@ func (h *Host) checkTwoUsers(ctx context.Context, outside string) error {
 		{"self-check-2", second, "one user's job received another user's cached data"},
 	} {
 		result, err := h.runCheckJob(ctx, step.user, step.text, outside)
-		var rejected *comfy.PromptError
 		switch {
-		case errors.As(err, &rejected):
-			return &CheckError{"ComfyUI rejected the test job: " + rejected.Error()}
 		case err != nil:
 			return err
 		case result.saved == outsideText:
@@ -124,8 +125,14 @@ func (h *Host) checkPatches(bypassed []string) error {
 // asCheckError turns the errors that would recur at every attempt into a *CheckError, so that they
 // are reported. An incompatible ComfyUI raises exceptions in the hook, or in the thread that runs jobs.
 func asCheckError(ctx context.Context, err error) error {
+	if rejected, ok := errors.AsType[*comfy.PromptError](err); ok {
+		return &CheckError{"ComfyUI rejected the test job: " + rejected.Error()}
+	}
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status >= http.StatusInternalServerError {
 		return &CheckError{"ComfyUI returned an internal error for the test job"}
+	}
+	if errors.Is(err, errStillRunning) {
+		return &CheckError{errStillRunning.Error()}
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return &CheckError{"the test job did not finish"}
@@ -159,20 +166,12 @@ const sharedCheckNode = "3"
 
 // runCheckGraph runs the hook's own nodes, in a workspace whose checkFile contains text.
 func (h *Host) runCheckGraph(ctx context.Context, user cluster.User, text string, graph testGraph) (result checkResult, err error) {
-	j, err := h.NewJob(uuid.NewString(), user)
+	j, err := h.startCheckJob(ctx, user, text, values{"prompt": graph})
 	if err != nil {
 		return result, err
 	}
 	defer j.Close()
-	j.selfCheck, j.keys.shared = true, []string{sharedCheckNode}
-	if err := errors.Join(j.CopyInput(jobs.Input{Value: checkFile}, strings.NewReader(text)), j.linkTopLevel()); err != nil {
-		return result, err
-	}
-	if err := j.Begin(ctx); err != nil {
-		return result, err
-	}
-	_, postErr := h.cfg.Client.Prompt(ctx, rawjson.Encode(values{"prompt_id": j.id, "prompt": graph}))
-	if err := errors.Join(postErr, j.endWhenIdle(ctx)); err != nil {
+	if err := j.endWhenIdle(ctx); err != nil {
 		return result, err
 	}
 	h.mu.Lock()
@@ -192,6 +191,31 @@ func (h *Host) runCheckGraph(ctx context.Context, user cluster.User, text string
 	return result, errors.Join(err, file.Close())
 }
 
+// startCheckJob begins a job whose checkFile contains text, and posts its request. The caller ends and closes it.
+func (h *Host) startCheckJob(ctx context.Context, user cluster.User, text string, request values) (_ *Job, err error) {
+	j, err := h.NewJob(uuid.NewString(), user)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			j.Close()
+		}
+	}()
+	j.selfCheck, j.keys.shared = true, []string{sharedCheckNode}
+	if err := errors.Join(j.CopyInput(jobs.Input{Value: checkFile}, strings.NewReader(text)), j.linkTopLevel()); err != nil {
+		return nil, err
+	}
+	if err := j.Begin(ctx); err != nil {
+		return nil, err
+	}
+	request["prompt_id"] = j.id
+	if _, err := h.cfg.Client.Prompt(ctx, rawjson.Encode(request)); err != nil {
+		return nil, errors.Join(err, j.endWhenIdle(ctx))
+	}
+	return j, nil
+}
+
 // endWhenIdle is End, repeated while ComfyUI is still running the job.
 func (j *Job) endWhenIdle(ctx context.Context) error {
 	for {
@@ -203,7 +227,7 @@ func (j *Job) endWhenIdle(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("ComfyUI is still running the job: %w", os.ErrDeadlineExceeded)
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(checkPoll):
 		}
 	}
 }

@@ -136,6 +136,8 @@ class TestNodeIDs(unittest.TestCase):
         want = {"node": "9.0.0.4", "nodes": {"9": 9}, "message": "node 9 failed", "output": {"id": ["9"], "file": [f"{me}.png"]}}
         self.assertEqual(job.ids.restore(event), want)
         self.assertEqual(job.ids.restore_progress_text(b"\0\0\0\x0b" + me.encode() + b"text"), b"\0\0\0\x019text")
+        for prompt in (b"\0\0\0\x01p", b"\0\0\0\0"):
+            self.assertEqual(job.ids.restore_progress_text(prompt + b"\0\0\0\x0b" + me.encode()), prompt + b"\0\0\0\x019")
 
     def test_any_json_survives_the_round_trip(self):
         rng = random.Random(1)
