@@ -3319,6 +3319,7 @@ declare namespace API {
     lacks?: Array<string>;
     frontend?: string;
     isolation?: string;
+    cancels_tasks?: boolean;
   };
   type WorkflowFacts = {
     prompt?: string;

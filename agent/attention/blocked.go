@@ -92,6 +92,8 @@ func blockedStop(people []status.Person, job policy.Told, models *catalogue.Tabl
 		return blocked("a node is missing", condition.JobsNeedNode, condition.Args{Detail: fmt.Sprintf("jobs are waiting for a GPU that has the node %.100q", job.Obstacle.Name)})
 	case policy.NeedsMemory:
 		return blocked("not enough GPU memory", condition.JobsNeedMemory, condition.Args{})
+	case policy.NeedsSafeComfyUI:
+		return blocked("paid jobs are on hold", condition.JobsNeedSafeComfyUI, condition.Args{})
 	case policy.InputUnreachable:
 		return blocked("input files unavailable", condition.JobsNeedBucket, condition.Args{})
 	}

@@ -33,6 +33,7 @@ func TestBarStopsOnlyIfNoWaitingJobCanRun(t *testing.T) {
 		"corrupt":             {jobs: blocked(policy.ModelUnusable), want: condition.JobsNeedModel},
 		"mostly a node":       {jobs: blocked(policy.ModelFailed, policy.NeedsNode, policy.NeedsNode), want: condition.JobsNeedNode},
 		"memory":              {jobs: blocked(policy.NeedsMemory), want: condition.JobsNeedMemory},
+		"paid":                {jobs: blocked(policy.NeedsSafeComfyUI), want: condition.JobsNeedSafeComfyUI},
 		"bucket":              {jobs: blocked(policy.InputUnreachable), want: condition.JobsNeedBucket},
 		"a newer kind":        {jobs: blocked("unknown"), want: condition.JobsNeedOtherGPU},
 		"GPU time":            {jobs: blocked(policy.GPUTimeSpent), want: condition.GPUTimeReached, silent: true},

@@ -135,6 +135,7 @@ func (v *Core) View() status.View {
 	out.Attention = attention.List(facts, out)
 	templatecheck.AddModels(&out, models.World(v.Node))
 	templatecheck.AddPaidCalls(&out)
+	templatecheck.AddBarredMachines(&out)
 	templatecheck.AddRehearsal(&out, m.Operations(), m.Course().Since)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
 	v.addConnections(&out)

@@ -263,7 +263,7 @@ func (f *Fleet) absent() status.Worker {
 
 // row completes what a page shows of a worker whose ComfyUI was started here.
 func (f *Fleet) row(w *worker, row *status.Worker) {
-	row.Isolation = f.isolation(w)
+	row.Isolation, row.CancelsTasks = f.isolation(w), w.gpu.CancelsTasks()
 	if g, ok := f.gauge(w); ok {
 		row.Load, row.Heat = g.Load, g.Heat
 		if g.Total > 0 && g.Used >= 0 {

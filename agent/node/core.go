@@ -276,7 +276,7 @@ func (c *Core) rules() queue.Rules {
 		PaidOnly: c.Machine.PaidOnly(),
 		Mode:     cmp.Or(policy.Mode(set.Mode), policy.Default),
 		Paused:   policy.Pause{All: c.Raft.IsHeld(), Users: map[cluster.User]bool{}, Workers: map[cluster.WorkerID]bool{}, Inputs: c.inputs.Unreachable()},
-		Draining: map[cluster.NodeID]bool{}, Kinds: map[cluster.WorkerID]string{}, Boosted: map[cluster.User]bool{},
+		Draining: map[cluster.NodeID]bool{}, Kinds: map[cluster.WorkerID]string{}, Versions: map[cluster.WorkerID]string{}, Boosted: map[cluster.User]bool{},
 	}
 	for _, p := range set.Pauses {
 		switch kind, name, _ := strings.Cut(string(p.Scope), "/"); kind {
@@ -290,7 +290,7 @@ func (c *Core) rules() queue.Rules {
 	}
 	c.Machine.Models(func(t *models.Table) {
 		for _, w := range t.Workers() {
-			r.Kinds[w.ID] = w.Device
+			r.Kinds[w.ID], r.Versions[w.ID] = w.Device, w.Version
 		}
 	})
 	if k := set.Class; k != nil {

@@ -122,7 +122,7 @@ func ownWorker(who peer.Who, w status.Worker, now time.Time) status.Worker {
 	out := status.Worker{
 		ID: w.ID, State: ownState(w.State), Since: since(w.Since, now), ComfyUI: peer.Version(w.ComfyUI), Frontend: peer.Version(w.Frontend), Device: who.Device(w.Device), Detail: who.Says(w.Detail),
 		VRAM: within(w.VRAM, 0, maxBytes), VRAMFree: within(w.VRAMFree, 0, maxBytes), Percent: within(w.Percent, -1, 100), Load: within(w.Load, -1, 100), Heat: within(w.Heat, -1, 200),
-		Stage: w.Stage.Sanitized(), Ours: w.Ours, Starts: within(w.Starts, 0, 1_000_000), Isolation: w.Isolation.Known(),
+		Stage: w.Stage.Sanitized(), Ours: w.Ours, Starts: within(w.Starts, 0, 1_000_000), Isolation: w.Isolation.Known(), CancelsTasks: w.CancelsTasks,
 	}
 	if graphNode.MatchString(w.At) {
 		out.At = w.At

@@ -20,11 +20,15 @@ type Claim struct {
 	Holds []Lease `cbor:"21,keyasint,omitempty" json:"holds,omitempty"`
 	// Shared is the worker's GPU if other workers use it too, and its memory can be measured.
 	Shared *SharedGPU `cbor:"23,keyasint,omitempty" json:"shared,omitempty"`
+	// CancelsTasks reports that the agent cancels a job's asynchronous nodes when the job ends.
+	CancelsTasks bool `cbor:"24,keyasint,omitempty" json:"cancels_tasks,omitempty"`
 
-	// The scheduler sets the next two fields. They are not encoded, so a machine cannot set them.
+	// The scheduler sets the next three fields. They are not encoded, so a machine cannot set them.
 
 	// PaidOnly limits the worker to jobs that only call a paid service.
 	PaidOnly bool `cbor:"-" json:"-"`
+	// NoPaidJobs is set if the worker's paid nodes could keep buying after their job.
+	NoPaidJobs bool `cbor:"-" json:"-"`
 	// PaidWorkers are the available PaidOnly workers. A GPU leaves them the jobs that they can run.
 	PaidWorkers []Claim `cbor:"-" json:"-"`
 }
@@ -37,7 +41,7 @@ func AnyCan(workers []Claim, j *Job) bool {
 // Can reports whether the job is for this kind of worker, and the worker has every class that it
 // needs and a GPU on which it has not run out of memory yet.
 func (c Claim) Can(j *Job) bool {
-	if c.PaidOnly && !j.PaidOnly || j.PaidOnly && AnyCan(c.PaidWorkers, j) {
+	if c.NoPaidJobs && j.APINodes || c.PaidOnly && !j.PaidOnly || j.PaidOnly && AnyCan(c.PaidWorkers, j) {
 		return false
 	}
 	for _, m := range j.NoRoom {

@@ -132,6 +132,15 @@ func ParseVersion(s string) (string, error) {
 	return "", cluster.Errorf(cluster.Invalid, "%.40q is not a ComfyUI version. Enter a release number, such as 0.50.0.", s)
 }
 
+// LeavesTasksRunning reports whether a ComfyUI of this version lets a job's paid nodes continue after Stop
+// or a failure. Only the agent's hook cancels them there. An unfamiliar version counts as a new one.
+func LeavesTasksRunning(version string) bool {
+	if release, err := ParseVersion(version); err == nil {
+		return CompareVersions(release, "0.48.0") >= 0
+	}
+	return version != "" && !strings.HasPrefix(version, "sketch")
+}
+
 // ValidName reports whether a pack or an environment may be called so: it becomes a folder.
 func ValidName(s string) bool { return nameForm.MatchString(s) }
 

@@ -37,7 +37,7 @@ func (w Who) claim(in jobs.Claim) jobs.Claim {
 		return in
 	}
 	holds := slices.DeleteFunc(in.Holds, func(l jobs.Lease) bool { return l.Worker != in.Worker })
-	return jobs.Claim{Worker: in.Worker, Node: in.Node, Classes: in.Classes, Models: in.Models, Memory: w.memory(in.Memory), Holds: holds, Shared: w.sharedGPU(in.Shared)}
+	return jobs.Claim{Worker: in.Worker, Node: in.Node, Classes: in.Classes, Models: in.Models, Memory: w.memory(in.Memory), Holds: holds, Shared: w.sharedGPU(in.Shared), CancelsTasks: in.CancelsTasks}
 }
 
 // sharedGPU drops a description that is too large, or that could hold up another machine's workers.

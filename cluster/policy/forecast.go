@@ -348,7 +348,10 @@ func (r *round) ownObstacle(j *jobs.Job) Obstacle {
 
 // lacks is why nobody will take the job.
 func (r *round) lacks(j *jobs.Job, all []jobs.Claim) (string, Obstacle) {
-	if why, obstacle := r.held(j, all); why != "" {
+	switch why, obstacle := r.held(j, all); {
+	case (why == "" || obstacle.Kind == NoGPUOnline) && r.view.barredAsPaid(j):
+		return barredReason, cmp.Or(obstacle, Obstacle{Kind: NeedsSafeComfyUI})
+	case why != "":
 		return why, obstacle
 	}
 	if len(j.NoRoom) > 0 && !slices.ContainsFunc(all, func(c jobs.Claim) bool { return c.Can(&jobs.Job{NoRoom: j.NoRoom}) }) {
@@ -358,6 +361,18 @@ func (r *round) lacks(j *jobs.Job, all []jobs.Claim) (string, Obstacle) {
 		return "waiting for a GPU that has the node " + names(lack), Obstacle{Kind: NeedsNode, Name: lack[0]}
 	}
 	return r.lacksModel(j, all)
+}
+
+const barredReason = "Paid jobs are on hold, because the available ComfyUI could keep spending credits after Stop. " +
+	"Ask your instructor to upgrade that machine's agent, and to let the agent start ComfyUI."
+
+// barredAsPaid reports whether all of the workers that could run a job get no paid jobs.
+func (v *View) barredAsPaid(j *jobs.Job) bool {
+	workers := v.workers()
+	return !jobs.AnyCan(workers, j) && slices.ContainsFunc(workers, func(c jobs.Claim) bool {
+		c.NoPaidJobs = false
+		return c.Can(j)
+	})
 }
 
 // ModelLabels returns a job's models as people read them: a qualified name becomes folder/name.

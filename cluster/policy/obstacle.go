@@ -23,6 +23,7 @@ const (
 	NeedsMemory      ObstacleKind = "needs-memory"
 	NeedsNode        ObstacleKind = "needs-node"
 	NeedsModel       ObstacleKind = "needs-model"
+	NeedsSafeComfyUI ObstacleKind = "needs-safe-comfyui" // for a paid job
 	NoSuitableGPU    ObstacleKind = "no-suitable-gpu"
 )
 

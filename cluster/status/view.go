@@ -317,6 +317,8 @@ type Worker struct {
 	Frontend string           `json:"frontend,omitempty"` // version that this ComfyUI is made for
 
 	Isolation Isolation `json:"isolation,omitempty"`
+	// CancelsTasks reports that its agent cancels a job's asynchronous nodes when the job ends.
+	CancelsTasks bool `json:"cancels_tasks,omitempty"`
 }
 
 // Backup is a place of backups, as the node sees it that keeps them there.

@@ -418,7 +418,7 @@ func (w *Worker) claim(ctx context.Context) (jobs.Assignment, error) {
 		}
 	})
 	can := w.reader.last.Load()
-	a, err := w.cfg.Queue.Claim(ctx, jobs.Claim{Worker: w.cfg.ID, Node: w.cfg.Node, Classes: can.classes, Models: can.models, Memory: w.memory(), Holds: w.holds()})
+	a, err := w.cfg.Queue.Claim(ctx, jobs.Claim{Worker: w.cfg.ID, Node: w.cfg.Node, Classes: can.classes, Models: can.models, Memory: w.memory(), Holds: w.holds(), CancelsTasks: w.CancelsTasks()})
 	close(stop)
 	watch.Wait()
 	if err == nil {

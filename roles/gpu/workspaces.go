@@ -22,6 +22,9 @@ import (
 // FailedSelfCheck is why a worker takes no jobs when its ComfyUI cannot keep them apart.
 const FailedSelfCheck = "failed self-check"
 
+// CancelsTasks reports whether a job's asynchronous nodes are cancelled when it ends, which takes the hook.
+func (w *Worker) CancelsTasks() bool { return w.cfg.Workspaces != nil }
+
 // swapWithin bounds the beginning and the end of a job. Python may be busy collecting garbage or
 // stopping its compile workers.
 const swapWithin = 30 * time.Second

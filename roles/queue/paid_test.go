@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -206,4 +207,38 @@ func TestPaidJobIsNotMovedToALargerGPU(t *testing.T) {
 		large.waits()
 		p.is("p1", "running small 1")
 	})
+}
+
+func TestPaidJobsAvoidWorkersThatLeaveNodesRunning(t *testing.T) {
+	for _, c := range []struct {
+		version         string
+		cancels, barred bool
+	}{{"0.47.9", false, false}, {"0.48.0", false, true}, {"0.100.0", false, true}, {"0.50.0-fork", false, true}, {"0.50.0", true, false}} {
+		for _, worker := range []cluster.WorkerID{"gpu", "cpu"} {
+			t.Run(fmt.Sprint(worker, c), func(t *testing.T) {
+				play(t, func(p *stage) {
+					rules := reserveCPU()
+					rules.Versions = map[cluster.WorkerID]string{worker: c.version}
+					p.obey(rules)
+					call := p.askWith(jobs.Claim{Worker: worker, Node: cluster.NodeID("node-" + worker), CancelsTasks: c.cancels})
+					p.do(paidJob("p1"))
+					if !c.barred {
+						call.gets("p1")
+						return
+					}
+					p.pass(time.Minute)
+					call.waits()
+					if f := p.s.Forecast(); len(f.Told) != 1 || !strings.Contains(f.Told[0].Reason, "could keep spending credits after Stop") {
+						t.Errorf("the forecast is %+v", f)
+					}
+					p.wantRunnable("p1")
+					if worker == "gpu" {
+						p.do(submit("local"))
+						call.gets("local")
+					}
+					p.claim("other").gets("p1")
+				})
+			})
+		}
+	}
 }

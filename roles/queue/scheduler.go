@@ -90,6 +90,7 @@ type Rules struct {
 	Draining map[cluster.NodeID]bool
 	PaidOnly map[cluster.WorkerID]cluster.NodeID // workers that are reserved for paid services, with their machines
 	Kinds    map[cluster.WorkerID]string         // what GPU the workers have, for estimates; nil = all the same
+	Versions map[cluster.WorkerID]string         // of the workers' ComfyUIs
 	Class    policy.Class
 	Boosted  map[cluster.User]bool
 	Limits   func(cluster.User) policy.Limits // nil: nobody is bounded

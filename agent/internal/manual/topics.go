@@ -58,7 +58,7 @@ const (
 		packs#install-a-node-pack packs-requested template-nodes-missing jobs-need-node
 		packs#when-a-pack-fails pack-disabled packs-not-installed
 		templates#prepare-a-template-with-node-packs template-not-prepared
-		paid-services paid-* jobs-need-gpu
+		paid-services paid-* jobs-need-gpu jobs-need-safe-comfyui
 		renting#connect-your-account verda-*
 		renting#use-containers container* wake-*
 		renting#when-gpus-sell-out-or-stop-responding renting-sold-out no-stock-for-class no-on-demand-fallback rental-not-responding rental-replaced last-gpu-lost

@@ -3,6 +3,7 @@ package templatecheck
 import (
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -25,5 +26,21 @@ func AddPaidCalls(v *status.View) {
 	}
 	if i := slices.IndexFunc(workers, func(w status.Worker) bool { return ResendsPaidCalls(w.ComfyUI) }); i >= 0 {
 		v.Readiness = append(v.Readiness, condition.PaidCallsResent.New(condition.Args{Value: workers[i].ComfyUI}))
+	}
+}
+
+// AddBarredMachines lists the machines that get no paid jobs, if they are reserved for those or the course has paid templates.
+func AddBarredMachines(v *status.View) {
+	workers := v.PaidWorkers
+	if slices.ContainsFunc(v.Templates, func(t status.Template) bool { return t.InCourse() && t.Paid }) {
+		workers = slices.Concat(workers, v.Workers)
+	}
+	listed := map[string]bool{}
+	for _, w := range workers {
+		offline := w.State == reports.WorkerGone || w.State == reports.WorkerSilent // Its agent's abilities are unknown.
+		if !offline && !listed[w.Node] && !w.CancelsTasks && operations.LeavesTasksRunning(w.ComfyUI) {
+			listed[w.Node] = true
+			v.Attention = append(v.Attention, condition.PaidJobsBarred.New(condition.Args{Node: w.Node, Value: w.ComfyUI}))
+		}
 	}
 }

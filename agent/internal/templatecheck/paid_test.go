@@ -28,3 +28,22 @@ func TestReleasesThatResendPaidCallsGetAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestMachinesThatGetNoPaidJobsAreListedOnce(t *testing.T) {
+	barred := []status.Worker{{Node: "a", ComfyUI: "0.50.0"}, {Node: "a", ComfyUI: "0.50.0"}}
+	safe := []status.Worker{{Node: "b", ComfyUI: "0.50.0", CancelsTasks: true}, {Node: "c", ComfyUI: "0.33.0"}, {Node: "d"}}
+	paid := []status.Template{{Paid: true}}
+	for name, tc := range map[string]struct {
+		view status.View
+		want int
+	}{
+		"reserved workers":      {status.View{PaidWorkers: barred}, 1},
+		"GPUs for paid jobs":    {status.View{Workers: barred, Templates: paid}, 1},
+		"GPUs for local jobs":   {status.View{Workers: barred, Templates: []status.Template{{}}}, 0},
+		"safe or not yet known": {status.View{Workers: safe, Templates: paid}, 0},
+	} {
+		if AddBarredMachines(&tc.view); len(tc.view.Attention) != tc.want {
+			t.Errorf("%s: got %+v, want %d", name, tc.view.Attention, tc.want)
+		}
+	}
+}

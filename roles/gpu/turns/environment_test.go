@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gpu/turns"
 )
 
@@ -25,4 +26,19 @@ func TestJobCanRequireAnEnvironmentWithoutNodesOfItsOwn(t *testing.T) {
 			t.Errorf("%s, and %q is waiting", got, l.waiting)
 		}
 	})
+}
+
+// echoQueue assigns a job to a worker that may run paid ones.
+type echoQueue struct{ *line }
+
+func (echoQueue) Claim(_ context.Context, c jobs.Claim) (jobs.Assignment, error) {
+	return jobs.Assignment{Row: jobs.Job{ID: jobs.ID{Prompt: "p"}, APINodes: c.CancelsTasks}}, nil
+}
+
+func TestTheJointClaimSaysThatTasksAreCancelled(t *testing.T) {
+	w := &turns.Worker{Queue: echoQueue{}}
+	a, err := w.Join(turns.Role{Plain: true, Address: "here"}).Claim(t.Context(), jobs.Claim{CancelsTasks: true})
+	if err != nil || !a.Row.APINodes {
+		t.Errorf("got %+v, %v", a.Row, err)
+	}
 }

@@ -186,7 +186,7 @@ func (w *Worker) together() (all jobs.Claim, due bool) {
 		if m.asks == nil || m.leaving {
 			continue
 		}
-		all.Worker, all.Node, all.Memory = m.asks.Worker, m.asks.Node, m.asks.Memory
+		all.Worker, all.Node, all.Memory, all.CancelsTasks = m.asks.Worker, m.asks.Node, m.asks.Memory, m.asks.CancelsTasks
 		if maps.Copy(all.Models, m.asks.Models); m.Address != "" {
 			all.Classes[m.Address], due = true, true
 		}

@@ -52,7 +52,7 @@ func (c *Controller) Explain(f *policy.Forecast) *policy.Forecast {
 
 // isLack reports whether a job needs something that the GPUs don't have and aren't downloading.
 func isLack(o policy.Obstacle) bool {
-	return slices.Contains([]policy.ObstacleKind{policy.NeedsMemory, policy.NeedsNode, policy.NeedsModel, policy.NoSuitableGPU}, o.Kind)
+	return slices.Contains([]policy.ObstacleKind{policy.NeedsMemory, policy.NeedsNode, policy.NeedsModel, policy.NeedsSafeComfyUI, policy.NoSuitableGPU}, o.Kind)
 }
 
 // isSettled reports whether the scheduler knows all that the GPUs can do: none is busy, starting or
