@@ -37,10 +37,9 @@ func TestRealPaidStory(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(templates, "kling.json"), []byte(klingWorkflow), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	comfyUI := e2e.StartComfyUI(t, t.TempDir(), "--comfy-api-base", service.URL)
 	args := []string{"--templates", templates, "--log-level=debug", "--backup-to=dir:" + t.TempDir()}
 	server := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Args: args})
-	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "cpu", Args: []string{"--comfyui-url=" + comfyUI.Base}})
+	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "cpu", Args: e2e.PaidComfyUIArgs(t, service.URL)})
 	waitForNode(t, server.Client("user001"), "KlingVideoNode")
 	s := &paidStory{service: service, filmStory: newFilmStory(t, &story{agent: server}, filmTemplates{})}
 	s.command(t, "worker", "paid-only", "cpu/0")

@@ -1,6 +1,6 @@
 // Package comfyorgmock simulates the Comfy.org API that ComfyUI's paid nodes call: Kling 3 video, Gemini
-// images and uploads. It follows the nodes' source in ComfyUI 0.33, shares no code with the agent, and has
-// never been compared with Comfy.org itself. Videos need ffmpeg.
+// images, Meshy models and uploads. It follows the nodes' source in ComfyUI 0.33 and 0.50, shares no code
+// with the agent, and has never been compared with Comfy.org itself. Videos need ffmpeg.
 //
 // Start the mock before ComfyUI, so that it is closed after it: ComfyUI probes public websites when a
 // connection to the API fails.
@@ -74,6 +74,9 @@ type Mock struct {
 	tasks   []*task // the index is the task's ID
 	holding bool
 	uploads int
+
+	uploadGate  chan struct{} // nil unless uploads are held
+	heldUploads int
 }
 
 // Start serves the API on the loopback interface until the test ends.
@@ -81,17 +84,19 @@ func Start(t testing.TB) *Mock {
 	m := &Mock{t: t}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /customers/storage", authenticated(m.createUpload))
-	mux.HandleFunc("PUT /uploads/{id}", func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
+	mux.HandleFunc("PUT /uploads/{id}", m.receiveUpload)
 	mux.HandleFunc("POST /proxy/vertexai/gemini/{model}", authenticated(m.generateImage))
 	for _, mode := range []string{"text2video", "image2video"} {
 		mux.HandleFunc("POST /proxy/kling/v1/videos/"+mode, authenticated(m.createVideo))
 		mux.HandleFunc("GET /proxy/kling/v1/videos/"+mode+"/{id}", authenticated(m.pollVideo))
 	}
 	mux.HandleFunc("GET /videos/{id}", m.downloadVideo)
+	m.serveMeshy(mux)
 	server := httptest.NewServer(mux)
 	m.URL = server.URL
 	t.Cleanup(func() {
 		m.Release()
+		m.ReleaseUploads()
 		server.Close()
 	})
 	return m
@@ -190,6 +195,45 @@ func (m *Mock) createUpload(w http.ResponseWriter, _ *http.Request) {
 	url := m.URL + "/uploads/" + strconv.Itoa(m.uploads)
 	m.mu.Unlock()
 	reply(w, http.StatusOK, object{"upload_url": url, "download_url": url})
+}
+
+// HoldUploads delays the replies to uploads until ReleaseUploads. A node buys only after its upload.
+func (m *Mock) HoldUploads() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.uploadGate == nil {
+		m.uploadGate = make(chan struct{})
+	}
+}
+
+// ReleaseUploads answers the held uploads and stops holding new ones.
+func (m *Mock) ReleaseUploads() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.uploadGate != nil {
+		close(m.uploadGate)
+	}
+	m.uploadGate, m.heldUploads = nil, 0
+}
+
+// HeldUploads returns the number of uploads that have arrived since HoldUploads.
+func (m *Mock) HeldUploads() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.heldUploads
+}
+
+func (m *Mock) receiveUpload(_ http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body) // The client may have been stopped.
+	m.mu.Lock()
+	gate := m.uploadGate
+	if gate != nil {
+		m.heldUploads++
+	}
+	m.mu.Unlock()
+	if gate != nil {
+		<-gate
+	}
 }
 
 // keyOf returns the request's API key or sign-in token.

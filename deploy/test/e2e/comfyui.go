@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"testing"
 	"time"
@@ -61,6 +62,18 @@ func FreePort(t testing.TB) string {
 		t.Fatal(err)
 	}
 	return port
+}
+
+// PaidComfyUIArgs has an agent start a real ComfyUI on the CPU, whose paid nodes call this API. An
+// attached one would get no paid jobs.
+func PaidComfyUIArgs(t testing.TB, api string) []string {
+	t.Helper()
+	me, err := user.Current() // Other users cannot read a test's folders.
+	must(t, err)
+	return []string{
+		"--comfyui-dir", RequireComfyUI(t), "--comfyui-args=--cpu --comfy-api-base=" + api,
+		"--comfyui-port", FreePort(t), "--comfyui-user=" + me.Username, "--comfyui-memory=16GiB",
+	}
 }
 
 // StartComfyUI runs a real ComfyUI on the CPU, without an agent, until the test ends. Its models,

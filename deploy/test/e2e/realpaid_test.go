@@ -18,10 +18,9 @@ import (
 func TestRealPaidJobNeedsNoGPU(t *testing.T) {
 	const key = comfyorgmock.KeyPrefix + "ann"
 	service := comfyorgmock.Start(t)
-	comfyUI := e2e.StartComfyUI(t, t.TempDir(), "--comfy-api-base", service.URL)
 	account, hall := rented.NewAccount(t), e2e.Hall(t)
 	s := rentingShop{account, t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Env: account.Env})}
-	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "cpu", Args: []string{"--comfyui-url=" + comfyUI.Base}})
+	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "cpu", Args: e2e.PaidComfyUIArgs(t, service.URL)})
 	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "gpu", Args: []string{"--comfyui-url=sketch"}})
 	ann, bob := s.server.Client("user001"), s.server.Client("user002")
 
