@@ -118,7 +118,9 @@ export async function review(addition, { position = "", unreadable = "", officia
       if (!answer) return false;
       box.close();
       added?.();
-      toast(answer.duplicate ? `You already have this template, as ${answer.title}.` : `${replace ? "Replaced" : "Added"} ${answer.title}.`);
+      toast(
+        answer.duplicate ? `You already have this template, as ${answer.title}.` : `${replace ? "Replaced" : "Added"} ${answer.title}.`,
+      );
       unprepared ||= Boolean(answer.prepare);
       if (!position) prepareAdded();
       return true;
