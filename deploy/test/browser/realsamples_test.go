@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
 // reviewScript returns the template's texts that the prompt replaces or the dialog shows.
@@ -26,6 +28,7 @@ const reviewScript = `(async (file) => {
 		[{ formModel }, { planTake, unreviewedTexts }] = await Promise.all(["/form-model.js", "/take-plan.js"].map(load)),
 		response = await (await fetch("new?template=" + file)).json();
 	if (response.declined) return JSON.stringify({ declined: true });
+	if (response.error) throw new Error(file + ": " + response.error.message);
 	const form = formModel({ source: { template: file }, response, entry: {} }),
 		plan = planTake(form, { overrides: {}, film: { ratio: 1, fps: 24 }, prompt: "A harbour" });
 	return JSON.stringify({
@@ -53,7 +56,7 @@ func textsToBuy(flow []byte, info *workflow.ObjectInfo) (texts []string) {
 			text, _ := rawjson.Text(raw)
 			if link, _ := rawjson.ParseArray(raw); len(link) == 2 && !slices.Contains(ids, rawjson.Scalar(link[0])) {
 				ids = append(ids, rawjson.Scalar(link[0]))
-			} else if spec, _ := class.Input(name); !strings.Contains(spec.Type, "COMBO") && name != "system_prompt" && len(strings.Fields(text)) > 3 {
+			} else if spec, _ := class.Input(name); !strings.Contains(spec.Type, "COMBO") && !strings.HasSuffix(name, "system_prompt") && len(strings.Fields(text)) > 3 {
 				texts = append(texts, text)
 			}
 		}
@@ -62,24 +65,33 @@ func textsToBuy(flow []byte, info *workflow.ObjectInfo) (texts []string) {
 }
 
 func TestRealPaidTemplatesShowEveryText(t *testing.T) {
-	comfyUI, dir, texts := e2e.StartComfyUI(t, t.TempDir()), t.TempDir(), map[string][]string{}
+	comfyUI, flows := e2e.StartComfyUI(t, t.TempDir()), map[string][]byte{}
 	var raw json.RawMessage
 	comfyUI.JSON(t, "GET", "/object_info", nil, &raw)
 	info, err := workflow.ParseObjectInfo(raw)
-	wheels, _ := filepath.Glob(filepath.Join(os.Getenv("COMFYUME_WHEEL_DIR"), "comfyui_workflow_templates_json-*.whl"))
-	if err != nil || len(wheels) != 1 {
-		t.Fatalf("the template packages are %v: %v", wheels, err)
-	}
-	archive, err := zip.OpenReader(wheels[0])
+	requireOK(t, err)
+	archive, err := zip.OpenReader(filepath.Join(os.Getenv("COMFYUME_WHEEL_DIR"), wheels.TemplateWorkflows().Name()))
 	requireOK(t, err)
 	defer func() { _ = archive.Close() }() // It is only read.
 	for _, f := range archive.File {
-		flow, _ := fs.ReadFile(archive, f.Name)
-		if found := textsToBuy(flow, info); found != nil {
-			texts[path.Base(f.Name)] = found
-			requireOK(t, os.WriteFile(filepath.Join(dir, path.Base(f.Name)), flow, 0o600))
+		if flow, _ := fs.ReadFile(archive, f.Name); textsToBuy(flow, info) != nil {
+			flows[path.Base(f.Name)] = flow
 		}
 	}
+	// There are more than one templates folder may hold.
+	for files := range slices.Chunk(slices.Sorted(maps.Keys(flows)), 300) {
+		t.Run("from "+files[0], func(t *testing.T) {
+			dir, texts := t.TempDir(), map[string][]string{}
+			for _, file := range files {
+				texts[file] = textsToBuy(flows[file], info)
+				requireOK(t, os.WriteFile(filepath.Join(dir, file), flows[file], 0o600))
+			}
+			checkTextsAreShown(t, comfyUI, dir, texts)
+		})
+	}
+}
+
+func checkTextsAreShown(t *testing.T, comfyUI *e2e.Client, dir string, texts map[string][]string) {
 	a := start(t, usual, "--templates", dir, "--comfyui-url", comfyUI.Base)
 	waitForNode(t, a.Client("user001"), "KlingVideoNode")
 	p := deskPage(t, a, "film")

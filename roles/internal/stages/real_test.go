@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
 	"github.com/ahelme/comfyume/roles/internal/stages"
 )
 
@@ -29,11 +30,10 @@ func TestRealOfficialTemplatesSplit(t *testing.T) {
 	var raw json.RawMessage
 	plain.JSON(t, "GET", "/object_info", nil, &raw)
 	info, err := workflow.ParseObjectInfo(raw)
-	wheels, _ := filepath.Glob(filepath.Join(os.Getenv("COMFYUME_WHEEL_DIR"), "comfyui_workflow_templates_json-*.whl"))
-	if err != nil || len(wheels) != 1 {
-		t.Fatalf("the template packages are %v: %v", wheels, err)
+	if err != nil {
+		t.Fatal(err)
 	}
-	archive, err := zip.OpenReader(wheels[0])
+	archive, err := zip.OpenReader(filepath.Join(os.Getenv("COMFYUME_WHEEL_DIR"), wheels.TemplateWorkflows().Name()))
 	if err != nil {
 		t.Fatal(err)
 	}
