@@ -61,6 +61,7 @@ def main() -> None:
     parser.add_argument("source", type=Path, nargs="?", help="the folder with the templates")
     parser.add_argument("--official", help="the file name of one official template to copy instead")
     parser.add_argument("--true-size", action="store_true", help="only shorten the videos")
+    parser.add_argument("--unchanged", action="store_true", help="keep every size")
     options = parser.parse_args()
 
     if options.official:
@@ -78,7 +79,8 @@ def main() -> None:
     for name, path in paths.items():
         text = path.read_text(encoding="utf-8")
         template = json.loads(text.replace(MODEL_HUB, options.server.rstrip("/")))
-        shrink(template, TRUE_SIZE if options.true_size else SMALLER)
+        if not options.unchanged:
+            shrink(template, TRUE_SIZE if options.true_size else SMALLER)
         (options.target / name).write_text(json.dumps(template), encoding="utf-8")
 
 
