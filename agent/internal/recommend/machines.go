@@ -60,21 +60,23 @@ func (s *Sizing) add(t template, n int) {
 	if t.makes == templates.MakesImage || t.makes == templates.MakesAudio {
 		run = assumedImage
 	}
+	var saving time.Duration // the part of run that a faster GPU doesn't shorten
 	timing, sameType := s.workload.timingFor(t, s.offer)
 	if timing.Warm() > 0 {
 		run = time.Duration(timing.Warm()) * time.Millisecond
 		load = max(0, time.Duration(timing.Millis)*time.Millisecond-run)
+		saving = min(run, time.Duration(timing.Phases.Saving)*time.Millisecond)
 		s.rehearsed++
 	}
 	switch {
 	case timing.Warm() == 0:
-		run = scale(run, 1/speed)
+		run = saving + scale(run-saving, 1/speed)
 	case !sameType:
-		run = scale(run, s.workload.timedGPU(timing).speedFor(t)/speed)
+		run = saving + scale(run-saving, s.workload.timedGPU(timing).speedFor(t)/speed)
 	case timing.SecondMillis > 0:
 		s.measured++
 	}
-	s.slowdown += scale(run, max(0, 1-speed)/float64(n))
+	s.slowdown += scale(run-saving, max(0, 1-speed)/float64(n))
 	switch {
 	case !staysLoaded(t.size, s.offer) && !sameType: // A second take on this type would include the reloading.
 		run += load

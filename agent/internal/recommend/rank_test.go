@@ -128,6 +128,15 @@ func TestSecondTakeSetsTheJobTimeOnEveryType(t *testing.T) {
 	}
 }
 
+func TestAnotherTypeScalesOnlyTheGPUsPhases(t *testing.T) {
+	timing := operations.Timing{Template: "4b", Type: "H200", Millis: 50_000, SecondMillis: 10_000, Phases: jobs.Phases{Loading: 40_000, Sampling: 6000, Saving: 4000}}
+	for seconds, offer := range map[int]status.Offer{15: pro6000, 6: offer("B200", 1, 180, 184, 450)} { // 4 + 6/0.52 and 4 + 6/2.1
+		if got := filmCourse([]operations.Timing{timing}, "4b").Sizing(offer).JobTime(); int(got.Seconds()) != seconds {
+			t.Errorf("%s: got %v a job, want %d s", offer.Type, got, seconds)
+		}
+	}
+}
+
 func TestMissingFP8AndTooLittleRAMSlowJobsDown(t *testing.T) {
 	if fp8, bf16 := filmCourse(nil, "ltx").Sizing(a100).JobTime(), filmCourse(nil, "distilled").Sizing(a100).JobTime(); fp8 <= bf16 {
 		t.Errorf("an A100 takes %v with an FP8 model and %v without", fp8, bf16)
