@@ -3,7 +3,7 @@ package main
 import "runtime/debug"
 
 // release is the version number of this source. deploy/changelog.md has a section for it.
-const release = "0.9.0"
+const release = "0.10.0"
 
 // build tells two builds of one release apart. It is a commit or a checksum of the source, set with
 // -ldflags "-X main.build=1a2b3c4d". Servers only show a GPU machine's version if peer.Version accepts it.
