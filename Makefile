@@ -205,6 +205,11 @@ bench-gpu-time: require-comfyui all
 	  $(FIGURES) '^(classroom |--- SKIP)' $(TEST) -vet=off -ldflags=-s -count=1 -parallel 1 -timeout 30m -v \
 	  -run '^(TestBenchMac|TestBenchReadAhead|TestRealCacheSurvivesAnotherUsersJob)$$' ./deploy/test/e2e
 
+# make bench-gpu COMFYUI_DIR=DIR [TEMPLATES=DIR] [BENCH_ARGS=--help]: Measure takes an hour and seconds by phase, beside a plain ComfyUI
+.PHONY: bench-gpu
+bench-gpu: require-comfyui all
+	@'$(COMFYUI_DIR)/.venv/bin/python' -B deploy/test/gpubench/bench.py bin/comfyume-agent '$(COMFYUI_DIR)' $(if $(TEMPLATES),--templates='$(TEMPLATES)') $(BENCH_ARGS)
+
 # make bench-first-load: Measure a new machine's time to its first job on a slow volume (as root)
 .PHONY: bench-first-load
 bench-first-load: all
