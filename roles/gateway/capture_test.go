@@ -214,8 +214,12 @@ func TestVariationOfAScriptedSettingOpensFromItsPrompt(t *testing.T) {
 	w.awaitState(status.CaptureDone)
 	// As rgthree's Seed does, the page has updated only one of the seed's two copies.
 	flow := strings.Replace(paintWorkflow("a door", -1), `["shot"]`, `["%PackPaint.steps%"]`, 1)
-	w.post(bob, "/prompt", promptBody("p", strings.Replace(string(w.page([]byte(flow), "")), `"on":true`, `"on":false`, 1), `"extra_pnginfo":{"workflow":`+flow+`}`)).want(t, 200)
+	sent := strings.NewReplacer(`"on":true`, `"on":false`, `"seed":-1`, `"seed":5`).Replace(string(w.page([]byte(flow), "")))
+	w.post(bob, "/prompt", promptBody("p", sent, `"extra_pnginfo":{"workflow":`+flow+`}`)).want(t, 200)
 	take := w.finish("p").ID
+	if opened := w.get(bob, "/workshop/takes/"+take+"/workflow").want(t, 200).body; !strings.Contains(opened, `"seed":5`) {
+		t.Errorf("the take opens without its seed: %s", opened)
+	}
 	for widget, keepsWorkflow := range map[string]bool{"seed": true, "steps": true, "slider": false} {
 		prompt, kept := w.request(w.create(200, `"take":"`+take+`","values":[{"node":"1","widget":"`+widget+`","value":"33"}]`).Jobs[0])
 		if (kept != nil) != keepsWorkflow || keepsWorkflow && strings.Count(string(kept), "33") != 2 {

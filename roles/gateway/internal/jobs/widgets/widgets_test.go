@@ -67,6 +67,24 @@ func TestReopenableDropsValuesThatOverrideTheQueuedOnes(t *testing.T) {
 	}
 }
 
+// rgthree's Seed node saves -1 for "random", and writes the seed that it drew into widgets_values only.
+func TestReopenableHasTheDrawnSeedInBothCopies(t *testing.T) {
+	flow := func(values, named string) string {
+		return `{"nodes":[{"id":1,"widgets_values":[` + values + `],"widgets_values_named":{` + named + `}}]}`
+	}
+	for _, c := range []struct{ values, named, want string }{
+		{`42,""`, `"seed":-1,"button":""`, `"seed":42,"button":""`},
+		{`42`, `"seed":-1`, `"seed":42`},
+		{`1,2`, `"noise_seed":2,"seed":1`, `"noise_seed":2,"seed":1`}, // A tool has sorted the names.
+		{`20,7`, `"seed":7,"cfg":20`, `"seed":7,"cfg":20`},
+		{`20,7`, `"seed":7`, `"seed":7`},
+	} {
+		if got := string(widgets.Reopenable([]byte(flow(c.values, c.named)))); got != flow(c.values, c.want) {
+			t.Errorf("%s and %s became %s", c.values, c.named, got)
+		}
+	}
+}
+
 // Whatever a damaged workflow holds, the result is JSON, and only values equal to the old one change.
 func TestDamagedWorkflows(t *testing.T) {
 	scalars := regexp.MustCompile(`-?\d+|"[a-zA-Z_]+"|null`)

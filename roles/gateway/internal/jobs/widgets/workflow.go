@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
@@ -66,6 +67,7 @@ func (w *Workflow) index(parsed *savedfile.Graph) *graph {
 		if len(n.values) > 0 {
 			w.dropOverrides(n.Quarantine(), field(w.object(field(members, "properties")), "proxyWidgetErrorQuarantine"))
 		}
+		w.copyDrawnSeeds(n)
 		putOnce(g.nodes, n.ID, n)
 		w.instances[n.Type]++
 	}
@@ -84,6 +86,19 @@ func (w *Workflow) dropOverrides(entries []savedfile.Quarantined, list rawjson.S
 	}
 	if len(kept) < len(entries) && list.End > 0 {
 		w.edits[list.Start] = rawjson.Edit{Start: list.Start, End: list.End, Value: rawjson.List(kept)}
+	}
+}
+
+// copyDrawnSeeds updates the copy by name, which frontend 1.62 prefers, with the seeds that a script drew while
+// queueing. Such scripts write only widgets_values.
+func (w *Workflow) copyDrawnSeeds(n *node) {
+	if len(n.named) != len(n.values) || !w.namesAreInOrder(n) {
+		return
+	}
+	for i, named := range n.named {
+		if workflow.IsSeed(named.Key) && !Equal(w.bytes(named), w.bytes(n.values[i])) {
+			w.Set(Widget{copies: []rawjson.Span{named}}, w.bytes(n.values[i]))
+		}
 	}
 }
 
