@@ -17,8 +17,8 @@ type Instance struct {
 	// Values are its own widget values, and Models is its properties.models.
 	Values []json.RawMessage
 	Models json.RawMessage
-	// ModelInputs are, by input name, the model files that it gets from a subgraph field or a primitive node.
-	// They replace its own values.
+	// ModelInputs are, by input name, the model files that it gets from a subgraph field, a primitive node or
+	// a differing copy by name. They replace its own values.
 	ModelInputs map[string]string
 }
 
@@ -54,7 +54,16 @@ func Outline(raw []byte) ([]Instance, error) {
 }
 
 func (m *maker) modelInputs(s *scope, n *node) map[string]string {
-	out := map[string]string{}
+	out, listed := map[string]string{}, map[string]bool{}
+	for _, value := range n.List() {
+		listed[rawjson.Scalar(value)] = true
+	}
+	copied, _ := rawjson.ParseObject(n.NamedValues) // Most nodes have none.
+	for _, f := range copied {
+		if name, _ := rawjson.Text(f.Value); name != "" && !listed[name] && workflow.Loads(n.Type, f.Key) != "" {
+			out[f.Key] = name
+		}
+	}
 	for _, in := range n.Inputs {
 		if in.Link == "" || workflow.Loads(n.Type, in.Name) == "" {
 			continue

@@ -53,6 +53,17 @@ func TestModelsOfBypassedNodesAreOptional(t *testing.T) {
 	})
 }
 
+// Some official templates were edited in one of their two copies of the values.
+func TestTheModelInTheCopyByNameIsRequired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := load(t, `{"nodes":[{"id":1,"type":"UNETLoader","widgets_values":["listed.safetensors","default"],
+			"widgets_values_named":{"unet_name":"named.safetensors","weight_dtype":"default"}}]}`).Now()
+		if got := listed(set.Loads); !slices.Equal(got, []string{"diffusion_models/named.safetensors"}) {
+			t.Errorf("required: %q", got)
+		}
+	})
+}
+
 // subgraphLoader has a subgraph node whose fields, steps and ckpt_name, feed a loader that has other values.
 func subgraphLoader(node string) string {
 	return `{"id":"old","nodes":[{"id":9,"type":"sub",` + node + `}],"links":[],"definitions":{"subgraphs":[{"id":"sub","name":"Video",
