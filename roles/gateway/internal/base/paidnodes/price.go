@@ -57,6 +57,9 @@ func (p *Prices) Total(ctx context.Context, g *workflow.Graph, info *workflow.Ob
 			continue
 		}
 		one := p.evaluate(ctx, f)
+		if one.Max > 0 && buysEachImage.MatchString(n.ClassType) {
+			one.Amount, one.Rates = Amount{}, []Amount{{one.Min, one.Max, "per input image"}}
+		}
 		total.Min, total.Max, total.Rates = total.Min+one.Min, total.Max+one.Max, append(total.Rates, one.Rates...)
 		total.Approximate, total.Unknown = total.Approximate || one.Approximate, total.Unknown || one.Unknown
 		changes := slices.ContainsFunc(sources, func(n *workflow.Node) bool { return slices.Contains(reseeded, n.ID) })

@@ -215,3 +215,15 @@ func TestOnlyANodeThatRunsOnceHasAnExactPrice(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatBuysEachImageOfABatchHasARate(t *testing.T) {
+	rate := Price{Rates: []Amount{{1, 1, "per input image"}}}
+	for class, want := range map[string]Price{
+		"RecraftRemoveBackgroundNode": rate, "RecraftCreativeUpscaleNode": rate, "IdeogramVectorImageToSVGApi": rate, "RecraftTextToImageNode": exactly(1),
+	} {
+		g, info := parse(t, paidClass(class, `{"usd": 1}`), node(1, class, "")+","+node(9, "Save", `"in": ["1", 0]`))
+		if got := NewPrices().Total(t.Context(), g, info, Running(g, info, nil), []string{"1"}); !cmp.Equal(got, want) {
+			t.Errorf("%s: the price is %+v, want %+v", class, got, want)
+		}
+	}
+}

@@ -36,6 +36,10 @@ func BuysOnce(g *workflow.Graph, info *workflow.ObjectInfo, outputs []string, ve
 	return isBuiltIn && !excepted && slices.Contains(strings.Fields(read.modules), module)
 }
 
+// buysEachImage matches the nodes that send one request for each image of their input. Their badges price one request.
+var buysEachImage = regexp.MustCompile(
+	`^(Recraft(ImageToImage|ImageInpainting|VectorizeImage|(Replace|Remove)Background|(Crisp|Creative)Upscale)Node|IdeogramVectorImageToSVGApi)$`)
+
 // loopClass matches Start Loop and the loops of node packs. Their definitions don't say that they repeat anything.
 var loopClass = regexp.MustCompile(`(?i)loop|for_?each`)
 
