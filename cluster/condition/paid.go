@@ -2,7 +2,7 @@ package condition
 
 import "github.com/ahelme/comfyume/cluster/status"
 
-const safeComfyUIAdvice = "Upgrade that machine's agent, and let it start ComfyUI instead of attaching with --comfyui-url. Or add another machine."
+const safeComfyUIAdvice = "Upgrade that machine's agent, and let it start ComfyUI instead of attaching to a running one. Or add another machine."
 
 // Classes that use paid services.
 var (

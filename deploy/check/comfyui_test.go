@@ -29,7 +29,7 @@ func TestWorkflowAndManualNameTheTestedComfyUI(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string][]string{
-		".github/workflows/newest-comfyui.yml": {"release: [" + tested.tag + ", newest]", `python-version: "` + tested.python + `"`},
+		".github/workflows/newest-comfyui.yml": {"release: [" + tested.tag + ", ", ", newest]", `python-version: "` + tested.python + `"`},
 		"deploy/guide/testing.md":              {tested.String()},
 	} {
 		text, err := os.ReadFile("../../" + name)
