@@ -134,7 +134,8 @@ async def run_side(name: str, server: Server, workloads: list[Workload], count: 
     async with monitoring(server) as monitor:
         for workload in workloads:
             results.append(await measure(server, monitor, workload, count))
-            print(f"{name}, {workload.template}, {workload.kind}:", {key: round(value, 2) for key, value in results[-1][0].items()}, file=sys.stderr, flush=True)
+            figures = {key: round(value, 2) for key, value in results[-1][0].items()}
+            print(f"{name}, {workload.template}, {workload.kind}: {figures}", file=sys.stderr, flush=True)
         if workloads[0].template != workloads[-1].template:
             again = await monitor.wait(await submit(server, USERS[0], workloads[0].take(count)))
             results[0][0]["switch"] = again.ended - again.marks[0].at
@@ -177,7 +178,7 @@ def prepare_models(options: argparse.Namespace, scratch: Path, gpu: bool) -> Pat
         print(f"Using the models in {real}.")
         return real
     print(f"Using {'full-size' if gpu else 'tiny'} models with random weights.", flush=True)
-    command = [sys.executable, FIXTURE / "write_models.py", options.comfyui, scratch / "models", *wanted, *(["--full-size"] if gpu else [])]
+    command: list[str | Path] = [sys.executable, FIXTURE / "write_models.py", options.comfyui, scratch / "models", *wanted, *(["--full-size"] if gpu else [])]
     subprocess.run(command, stdout=sys.stderr, check=True)
     return scratch / "models"
 

@@ -68,7 +68,8 @@ LTX2: Config = {
     "audio_vae": {
         "model": {
             "params": {
-                "ddconfig": LTX_CONFIG["audio_vae"]["model"]["params"]["ddconfig"] | {"ch": 128, "ch_mult": [1, 2, 4], "num_res_blocks": 2, "resolution": 256, "mel_bins": 64},
+                "ddconfig": LTX_CONFIG["audio_vae"]["model"]["params"]["ddconfig"]
+                | {"ch": 128, "ch_mult": [1, 2, 4], "num_res_blocks": 2, "resolution": 256, "mel_bins": 64},
                 "sampling_rate": 16000,
             }
         }
@@ -108,7 +109,7 @@ def fp4(layer: str, shape: tuple[int, ...]) -> dict[str, Tensor]:
 
 def stored(layout: Layout, quantise: Quantiser | None = None, layers: str = "", dtype: torch.dtype = torch.bfloat16) -> Layout:
     """Gives the tensors their number formats. Linear layers whose names match the pattern are quantised."""
-    tensors = {}
+    tensors: dict[str, Tensor] = {}
     for name, tensor in layout.tensors.items():
         if quantise and len(tensor.shape) == 2 and name.endswith(".weight") and re.search(layers, name):
             tensors |= quantise(name.removesuffix(".weight"), tensor.shape)
@@ -152,7 +153,9 @@ def gemma() -> Layout:
 
     tokenizer = io.BytesIO()
     readme = Path(folder_paths.__file__).with_name("README.md")
-    sentencepiece.SentencePieceTrainer.train(input=str(readme), model_writer=tokenizer, vocab_size=800, pad_id=0, eos_id=1, bos_id=2, unk_id=3, byte_fallback=True, minloglevel=2)
+    sentencepiece.SentencePieceTrainer.train(
+        input=str(readme), model_writer=tokenizer, vocab_size=800, pad_id=0, eos_id=1, bos_id=2, unk_id=3, byte_fallback=True, minloglevel=2
+    )
     return Layout(language_model("Gemma3_12B", fp4).tensors | {"spiece_model": stored_bytes(tokenizer.getvalue())})
 
 
