@@ -246,8 +246,9 @@ window.packSteps = (() => {
       const text = add("CLIPTextEncode", { text: "red" });
       const latent = add("EmptyLatentImage", { width: 64, height: 64, batch_size: 24 });
       const sampler = add("KSampler", { steps: 2, cfg: 1 });
-      checkpoint.connect(1, text, 0);
-      for (const [input, source] of [checkpoint, text, text, latent].entries()) source.connect(0, sampler, input);
+      checkpoint.connect(1, text, "clip");
+      const sources = { model: checkpoint, positive: text, negative: text, latent_image: latent };
+      for (const [input, source] of Object.entries(sources)) source.connect(0, sampler, input);
       const count = add("VHS_GetLatentCount"); // A workflow without any pack's nodes runs without the packs.
       sampler.connect(0, count, 0);
       count.connect(0, add("PreviewAny"), 0);
