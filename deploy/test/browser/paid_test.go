@@ -181,7 +181,7 @@ func TestAddingAMachineForPaidServices(t *testing.T) {
 	p := instructor(t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Args: []string{"--comfyui-source=file://" + t.TempDir()}}))
 	p.Text(`import("./js/verbs/do.js").then(async ({ ask }) => {
 		await ask({ text: "Ann Lee\nBen Roy\nCleo Fox" }, "api/people");
-		await ask({ verb: "comfyui/switch", name: "tested" }, "api/plan");
+		await ask({ verb: "comfyui/switch", name: "0.33.0" }, "api/plan"); // It resends paid requests.
 		return "";
 	})`)
 	showPage(p, "people")
