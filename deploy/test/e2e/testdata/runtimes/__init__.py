@@ -70,7 +70,7 @@ def thread_name(size):
 
 
 def hub_download(_):
-    import huggingface_hub
+    import huggingface_hub.constants
 
     huggingface_hub.constants.HF_HUB_OFFLINE = False
     path = huggingface_hub.hf_hub_download("test/model", "model.safetensors", endpoint=HUB)
