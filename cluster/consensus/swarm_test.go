@@ -278,6 +278,21 @@ func TestLeaderIsCutOffAndNothingIsLost(t *testing.T) {
 		s := gather(t, 3, nil)
 		defer s.end()
 		s.vote()
+		// Raft refuses its vote to a candidate whose promotion it hasn't received yet.
+		s.until("every member to know all voters", func() bool {
+			for _, m := range s.members {
+				voters := 0
+				for _, server := range m.log.Status().Servers {
+					if server.Voter {
+						voters++
+					}
+				}
+				if voters < len(s.members) {
+					return false
+				}
+			}
+			return true
+		})
 		old := s.leader()
 		for i := range 20 {
 			if _, err := put(old, fmt.Sprint("before", i)); err != nil {
