@@ -149,7 +149,7 @@ func (s *scripted) posts(mux *http.ServeMux) {
 		}
 		s.prompt(w, body.ID)
 	})
-	mux.HandleFunc("POST /api/queue", func(http.ResponseWriter, *http.Request) { // deletes what waits
+	mux.HandleFunc("POST /api/queue", func(http.ResponseWriter, *http.Request) { // deletes pending jobs
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if strings.Contains(s.queue, `"queue_running":[]`) {
