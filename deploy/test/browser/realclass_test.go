@@ -84,7 +84,9 @@ func (c *realClass) rerunInPlainComfyUI(t *testing.T, _ *browser.Page) {
 	for _, name := range c.exported {
 		stem := filepath.Join(c.home, "user/default/workflows/Takes", strings.TrimSuffix(name, filepath.Ext(name)))
 		if asRendered, err := os.ReadFile(stem + " (as rendered).json"); err == nil {
-			p.Text(fmt.Sprintf(`app.handleFile(new File([%s], "take.json", { type: "application/json" })).then(() => "")`, rawjson.Quote(string(asRendered))))
+			// rgthree adds its LoRA rows with a 16 ms timer, which fires before this later one.
+			p.Text(fmt.Sprintf(`app.handleFile(new File([%s], "take.json", { type: "application/json" }))
+				.then(() => new Promise((done) => setTimeout(done, 16, "")))`, rawjson.Quote(string(asRendered))))
 		} else {
 			p.LoadGraph(fileText(t, stem+".json"))
 		}

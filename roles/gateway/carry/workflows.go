@@ -204,10 +204,11 @@ func (k *Carrier) promptAsRun(ctx context.Context, p *packed, j *job, d document
 	}
 	read := func() ([]byte, error) {
 		entry, err := k.cfg.Entry(ctx, history)
+		prompt := entry.Prompt.Prompt
 		if err == nil && lacksLatents {
-			return stages.WithoutLatents(entry.Prompt.Prompt)
+			prompt, err = stages.WithoutLatents(prompt)
 		}
-		return entry.Prompt.Prompt, err
+		return stages.WithFlatIDs(prompt), err
 	}
 	raw, err := read()
 	d.name, d.size, d.sum = strings.TrimSuffix(d.name, ".json")+suffix, int64(len(raw)), checksum(raw)
