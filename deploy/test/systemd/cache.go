@@ -4,6 +4,7 @@ package systemd
 
 import (
 	"archive/zip"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/deploy/test/internal/downloads"
 	"github.com/ahelme/comfyume/roles/backup/s3test"
 )
@@ -103,9 +105,17 @@ func fillUVCache(t testing.TB, work string) string {
 	uv := filepath.Join(work, "uv")
 	writeFile(t, uv, string(program), 0o755)
 
+	// The agent installs any version of the packages that only browsers need.
+	lines := strings.Split(readFile(t, filepath.Join(realComfyUI(t), "requirements.txt")), "\n")
+	for i, line := range lines {
+		lines[i] = cmp.Or(operations.BrowserPackage.FindString(line), line)
+	}
+	requirements := filepath.Join(work, "requirements.txt")
+	writeFile(t, requirements, strings.Join(lines, "\n"), 0o644)
+
 	install := []string{
 		"pip", "install", "--system-certs", "--no-config", "--python-version=3.11", "--link-mode=symlink",
-		"--target", filepath.Join(work, "libraries"), "-r", filepath.Join(realComfyUI(t), "requirements.txt"),
+		"--target", filepath.Join(work, "libraries"), "-r", requirements,
 	}
 	if exec.Command(uv, append(install, "--offline")...).Run() != nil {
 		t.Log("downloading ComfyUI's libraries into the uv cache")
