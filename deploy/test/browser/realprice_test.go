@@ -117,6 +117,9 @@ func TestRealPricesEqualTheBadges(t *testing.T) {
 // checkPaidTexts returns the number of sample texts that reach a paid node directly or through other texts. Each must be a field.
 func checkPaidTexts(t *testing.T, name string, flow []byte, info *workflow.ObjectInfo, fields []templates.Field) (count int) {
 	t.Helper()
+	if single := saved.WithOneStoryboard(flow, info); single != nil { // Film leaves out the others.
+		flow = single
+	}
 	nodes, err := saved.Prompt(flow, info)
 	if err != nil {
 		t.Fatal(err)

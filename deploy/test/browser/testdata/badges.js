@@ -14,7 +14,13 @@ async (/** @type {any} */ workflow, /** @type {{node: string, widget: string, va
   const badges = async () => {
     const { output } = await app.graphToPrompt();
     const used = new Set(Object.keys(output).filter((id) => nodeAt(id).constructor.nodeData?.output_node));
-    for (const id of used) for (const value of Object.values(output[id].inputs)) if (Array.isArray(value)) used.add(value[0]);
+    const literal = (value) => (Array.isArray(value) ? output[value[0]].inputs.value : value);
+    for (const id of used) {
+      const { class_type, inputs } = output[id];
+      // ComfyUI doesn't run the branch that a switch leaves out.
+      const skipped = class_type === "ComfySwitchNode" && { true: "on_false", false: "on_true" }[literal(inputs.switch)];
+      for (const [name, value] of Object.entries(inputs)) if (Array.isArray(value) && name !== skipped) used.add(value[0]);
+    }
     const paid = [...used].map(nodeAt).filter((node) => node.constructor.nodeData?.api_node);
     paid.forEach(drawn); // This starts the evaluation, which only awaits promises.
     await new Promise((resolve) => setTimeout(resolve));
