@@ -94,6 +94,7 @@ func (s *pageSetup) addTemplates(t *testing.T, board *browser.Page) {
 	s.show(t, board, "upload-preview")
 	confirm(t, board)
 
+	board.WaitText("4 models") // Suggestions depend on the library, which lists them a moment later.
 	chooseFrom(board, "Add a template", "Browse official templates")
 	wait(board, `[aria-label=Suggested] [data-official=`+officialTemplate+`]`)
 	s.show(t, board, "catalogue")
