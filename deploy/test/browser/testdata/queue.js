@@ -48,7 +48,9 @@ async (/** @type {any} */ workflow, /** @type {{node: string, widget: string, va
   for (const { node: address, widget: name, value } of values) {
     for (const [node, widget] of widgetsFor(address, name)) {
       if (!widget) return JSON.stringify({ error: `node ${address} has no widget ${name}` });
-      const typed = typeof widget.value === "string" ? value : JSON.parse(value);
+      // A list can mix texts and numbers, as Create Video's bit depth does.
+      const options = Array.isArray(widget.options?.values) ? widget.options.values : [];
+      const typed = options.find((option) => String(option) === value) ?? (typeof widget.value === "string" ? value : JSON.parse(value));
       widget.value = typed;
       widget.callback?.(typed, app.canvas, node);
     }
