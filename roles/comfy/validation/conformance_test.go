@@ -145,6 +145,12 @@ func (f refusal) same(ours refusal) bool {
 	if strings.Contains(strings.Join(theirs, " "), " exception_") {
 		return !slices.ContainsFunc(theirs, func(line string) bool { return !slices.Contains(all, line) })
 	}
+	if strings.Contains(strings.Join(theirs, " "), " return_type_mismatch") {
+		// ComfyUI doesn't look behind that link, but the gateway also reports a file there that isn't the user's.
+		all = slices.DeleteFunc(all, func(line string) bool {
+			return strings.HasSuffix(line, " custom_validation_failed") && !slices.Contains(theirs, line)
+		})
+	}
 	return slices.Equal(theirs, all)
 }
 

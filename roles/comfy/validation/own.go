@@ -19,8 +19,15 @@ func itself(class, input string) bool {
 		return slices.Contains([]string{"horizontal_movement", "vertical_movement", "pan", "tilt", "roll", "zoom"}, input)
 	case "FluxProUltraImageNode":
 		return input == "aspect_ratio"
+	case "ModelAttentionBackend": // falls back to PyTorch's if this machine lacks the chosen one
+		return input == "attention"
 	}
-	return reads(class, input)
+	return acceptsAnyValue(class) || reads(class, input)
+}
+
+// acceptsAnyValue reports whether a class's own check takes all its inputs and always passes.
+func acceptsAnyValue(class string) bool {
+	return class == "Kling4EditVideoNode" || class == "HeyGenReferenceToVideoNode" || class == "HeyGenImageToVideoNode"
 }
 
 // reads says whether it looks for a file there, and stumbles over all but a name.
@@ -32,5 +39,6 @@ func reads(class, input string) bool {
 
 // stumbles says whether it cannot say that the input is missing.
 func stumbles(class, input string) bool {
-	return itself(class, input) && !strings.HasSuffix(class, "Device") && (!strings.HasPrefix(class, "Load3D") || input == "model_file")
+	return itself(class, input) && !acceptsAnyValue(class) && !strings.HasSuffix(class, "Device") &&
+		(!strings.HasPrefix(class, "Load3D") || input == "model_file")
 }

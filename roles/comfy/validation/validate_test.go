@@ -20,6 +20,8 @@ const validateInfo = `{
  "Sound": {"input":{"required":{"audio":["COMBO",{"audio_upload":true,"options":[]}]}},"output":["STRING"]},
  "Grow": {"input":{"required":{"images":["COMFY_AUTOGROW_V3",{"template":{"input":{"required":{"image":["IMAGE",{}]}},"prefix":"image","min":1,"max":3}}]}},"output":["IMAGE"]},
  "Size": {"input":{"required":{"by":["COMFY_DYNAMICCOMBO_V3",{"options":[{"key":"factor","inputs":{"required":{"factor":["FLOAT",{"min":0.01,"max":8.0}]}}},{"key":"none","inputs":{"required":{}}}]}]}},"output":["IMAGE"]},
+ "ModelAttentionBackend": {"input":{"required":{"attention":[["pytorch attention"],{}]}},"output":["IMAGE"]},
+ "HeyGenImageToVideoNode": {"input":{"required":{"length":[["5"],{}]}},"output":["IMAGE"]},
  "Pass": {"input":{"required":{"image":["IMAGE"]}},"output":["IMAGE"]},
  "Save": {"input":{"required":{"images":["IMAGE"],"filename_prefix":["STRING",{}]}},"output":[],"output_node":true}
 }`
@@ -147,6 +149,12 @@ func TestValidate(t *testing.T) {
 		{
 			name: "what a newer machine takes", prompt: `{"1":{"class_type":"Make","inputs":{"n":99,"f":1,"mode":"newest"}},` + save + `}`, want: "outputs 9",
 			opt: validation.Options{Forms: map[string][]*workflow.Class{"Make": {workflow.ParseClass("Make", json.RawMessage(`{"input":{"required":{"n":["INT",{"max":100}],"mode":[["newest"]]}},"output":["IMAGE"]}`))}}},
+		},
+		{name: "an attention backend that this machine lacks", prompt: `{"1":{"class_type":"ModelAttentionBackend","inputs":{"attention":"comfy kitchen attention"}},` + save + `}`, want: "outputs 9"},
+		{name: "a class that accepts any value", prompt: `{"1":{"class_type":"HeyGenImageToVideoNode","inputs":{"length":"auto"}},` + save + `}`, want: "outputs 9"},
+		{
+			name: "that class still needs a value", prompt: `{"1":{"class_type":"HeyGenImageToVideoNode","inputs":{}},` + save + `}`,
+			want: "1(HeyGenImageToVideoNode) required_input_missing: length -> 9\nprompt_outputs_failed_validation: Prompt outputs failed validation",
 		},
 		{name: "wrapped values", prompt: `{"1":{"class_type":"Make","inputs":{"n":{"__value__":3},"f":true,"mode":{"__value__":"b"}}},` + save + `}`, want: "outputs 9"},
 		{name: "numbers as texts", prompt: `{"1":{"class_type":"Make","inputs":{"n":" 1_0 ","f":"nan","mode":"b"}},` + save + `}`, want: "outputs 9"},
