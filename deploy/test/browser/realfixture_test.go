@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -148,10 +149,11 @@ func (f *classFixture) classTemplates(t *testing.T) (templates []classTemplate) 
 // startPlainComfyUI starts ComfyUI without the agent, with its data in baseDir and the fixture's models.
 func (f *classFixture) startPlainComfyUI(t *testing.T, baseDir string) *e2e.Client {
 	t.Helper()
-	for name, target := range map[string]string{"models": f.models, "custom_nodes": filepath.Join(f.comfyUI, "custom_nodes")} {
-		if err := os.Symlink(target, filepath.Join(baseDir, name)); err != nil {
-			t.Fatal(err)
-		}
+	nodes := filepath.Join(baseDir, "custom_nodes")
+	err := errors.Join(os.Symlink(f.models, filepath.Join(baseDir, "models")), os.CopyFS(nodes, os.DirFS(filepath.Join(f.comfyUI, "custom_nodes"))))
+	if err != nil {
+		t.Fatal(err)
 	}
+	e2e.MatchEncoderThreads(t, nodes)
 	return e2e.StartComfyUI(t, baseDir)
 }

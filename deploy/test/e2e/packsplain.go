@@ -32,6 +32,7 @@ func (f *PackFixture) LaunchPlain(t testing.TB) *PlainComfyUI {
 		log: filepath.Join(home, "console"), exited: make(chan error, 1),
 	}
 	f.copyComfyUI(t, p.Dir, true)
+	MatchEncoderThreads(t, filepath.Join(p.Dir, "custom_nodes"))
 	runProgram(t, nil, "cp", "-Rl", f.Models, p.Dir)
 	log, err := os.Create(p.log)
 	must(t, err)

@@ -34,8 +34,7 @@ TEMPLATES = {
     "flux2_klein_4b_text_to_image": ["diffusion_models/flux-2-klein-base-4b", "text_encoders/qwen_3_4b", "vae/flux2-vae"],
     "flux2_klein_9b_text_to_image": ["diffusion_models/flux-2-klein-base-9b-fp8", "text_encoders/qwen_3_8b_fp8mixed", "vae/flux2-vae"],
 }
-# The variables that turn off each of the workshop's speed-ups.
-SWITCHES = {"hugepages": {"THP_MEM_ALLOC_ENABLE": "0"}}
+SPEED_PATCHES = "hugepages,memory,frames,threads"
 PROMPT = "A ferry leaves the wharf at dawn while gulls circle above its wake and the camera tracks slowly along the rail." * 3
 LOSSLESS = {"format": "mp4", "format.codec": "h264", "format.codec.encoding": "re-encode", "format.codec.encoding.crf": 0}
 COLUMNS = ["takes/h", "ratio", *PHASES, "decode CPU", "save CPU", "busy %", "GPU GB", "RAM GB", "first", "MB"]
@@ -158,12 +157,12 @@ def print_table(workloads: list[Workload], sides: dict[str, list[tuple[dict[str,
 async def compare(setup: Setup, options: argparse.Namespace) -> None:
     kinds = {name: ["draft", "full"] if name.startswith("ltx") else ["still"] for name in options.only}
     workloads = [Workload(name, kind) for name in kinds for kind in kinds[name]]
-    variants: dict[str, tuple[dict[str, str], list[str]]] = {"workshop": ({}, [])}
-    variants |= {f"without {change}": (SWITCHES[change], []) for change in options.without}
-    variants |= {f"with {flags}": ({}, shlex.split(flags)) for flags in options.flags}
+    variants: dict[str, tuple[str, list[str]]] = {"workshop": ("", [])}
+    variants |= {f"without {off}": (SPEED_PATCHES if off == "all" else off, []) for off in options.without}
+    variants |= {f"with {flags}": ("", shlex.split(flags)) for flags in options.flags}
     sides = {}
-    for number, (name, (variables, flags)) in enumerate(variants.items()):
-        async with workshop(setup, f"workshop{number}", variables, flags) as server:
+    for number, (name, (off, flags)) in enumerate(variants.items()):
+        async with workshop(setup, f"workshop{number}", off, flags) as server:
             sides[name] = await run_side(name, server, workloads, options.jobs)
     async with plain(setup) as server:
         sides = {"plain": await run_side("plain", server, workloads, options.jobs)} | sides
@@ -214,7 +213,7 @@ def main() -> None:
     parser.add_argument("--scratch", type=Path, default=Path("/var/tmp"), help="where to put random models, which need up to 121 GB")
     parser.add_argument("--only", nargs="+", choices=TEMPLATES, default=list(TEMPLATES), help="the templates to run")
     parser.add_argument("--jobs", type=int, default=4, help="the number of timed jobs of each kind")
-    parser.add_argument("--without", action="append", default=[], choices=SWITCHES, help="also run a workshop without this speed-up")
+    parser.add_argument("--without", action="append", default=[], choices=["all", *SPEED_PATCHES.split(",")], help="also run a workshop without this speed patch")
     parser.add_argument("--flags", action="append", default=[], help="also run a workshop whose ComfyUI has these arguments")
     parser.add_argument("--free-gb", type=float, help="leave only this much of the GPU's memory free")
     options = parser.parse_args()

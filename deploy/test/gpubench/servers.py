@@ -105,11 +105,13 @@ async def plain(setup: Setup) -> AsyncIterator[Server]:
 
 
 @contextlib.asynccontextmanager
-async def workshop(setup: Setup, name: str, variables: dict[str, str], comfyui_args: list[str]) -> AsyncIterator[Server]:
-    """Starts a new workshop, whose ComfyUI gets these further variables and arguments."""
+async def workshop(setup: Setup, name: str, off: str, comfyui_args: list[str]) -> AsyncIterator[Server]:
+    """Starts a new workshop, without the speed patches that are named in off."""
     port, password = free_port(), secrets.token_hex()
     env = os.environ | {f"USER_CREDENTIALS_{user.upper()}": f"{user}:{password}" for user in USERS}
-    env |= {"ADMIN_PASSWORD": password, "COMFYUME_STATE_DIR": str(setup.scratch / name), "COMFYUME_NODE_DOCS": "false"} | variables
+    env |= {"ADMIN_PASSWORD": password, "COMFYUME_STATE_DIR": str(setup.scratch / name), "COMFYUME_NODE_DOCS": "false", "SPEED_PATCHES_OFF": off}
+    if "hugepages" in off:
+        env["THP_MEM_ALLOC_ENABLE"] = "0"
     nowhere = f"http://127.0.0.1:{port}"  # The benchmark must not download models.
     command = [
         str(setup.agent),
@@ -120,7 +122,7 @@ async def workshop(setup: Setup, name: str, variables: dict[str, str], comfyui_a
         f"--comfyui-dir={setup.comfyui}",
         f"--comfyui-python={sys.executable}",
         f"--comfyui-args={' '.join(setup.comfyui_args + comfyui_args)}",
-        f"--comfyui-env={','.join(variables)}",
+        "--comfyui-env=SPEED_PATCHES_OFF,THP_MEM_ALLOC_ENABLE",
         f"--models-dir={setup.models}",
         f"--templates={setup.templates}",
         *(f"--{service}={nowhere}" for service in ("huggingface-url", "pack-registry", "package-index")),

@@ -91,14 +91,10 @@ func (p *Process) workspaceLayout(user *sandbox.User) (layout, error) {
 		code: h.ComfyUIDir(), home: h.HomeDir(), scratch: in(scratch), datasets: in("output/datasets"), packs: filepath.Join(h.ComfyUIDir(), "custom_nodes"),
 		input: in("input"), output: in("output"), tempParent: h.JobDir(), user: filepath.Join(h.ComfyUIDir(), "user"),
 		nodes: []string{workspace.HookName},
-		env: []string{
-			// By default torch.compile caches in TMPDIR, which lasts for one job.
-			"TORCHINDUCTOR_CACHE_DIR=" + filepath.Join(h.HomeDir(), ".cache", "torchinductor"),
-			// Without huge pages, PyTorch spends most of the time for blending and saving a clip on page faults.
-			"THP_MEM_ALLOC_ENABLE=1",
-		},
+		// By default torch.compile caches in TMPDIR, which lasts for one job.
+		env: []string{"TORCHINDUCTOR_CACHE_DIR=" + filepath.Join(h.HomeDir(), ".cache", "torchinductor")},
 	}
-	if err := errors.Join(p.installGPUCheck(&l), p.installModelFoldersNode(&l)); err != nil {
+	if err := errors.Join(p.installGPUCheck(&l), p.installModelFoldersNode(&l), p.installSpeedPatches(&l)); err != nil {
 		return layout{}, err
 	}
 	if c.Memory != nil {
