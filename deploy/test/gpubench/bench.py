@@ -113,14 +113,14 @@ async def picture_digest(server: Server, user: str, graph: Graph) -> str:
 
 
 async def measure(server: Server, monitor: Monitor, workload: Workload, count: int) -> tuple[dict[str, float], str]:
-    """Runs one job that loads the models, and then times the others, which are queued together."""
+    """Runs one job that loads the models, and then queues the others together. Each is timed until the next one starts."""
     first = await workload.run_first(server)
-    users, graphs = [USERS[number % len(USERS)] for number in range(count)], [workload.take(number) for number in range(count)]
+    users, graphs = [USERS[number % len(USERS)] for number in range(count + 1)], [workload.take(number) for number in range(count + 1)]
     jobs = [await submit(server, user, graph) for user, graph in zip(users, graphs, strict=True)]
-    runs = [await monitor.wait(job) for job in jobs]
+    runs = sorted([await monitor.wait(job) for job in jobs], key=lambda run: run.marks[0].at)
     files = [await result(server, user, job) for user, job in zip(users, jobs, strict=True)]
-    start, end = min(run.marks[0].at for run in runs), max(run.ended for run in runs)
-    wall, thread = zip(*(run.phases(graph) for run, graph in zip(runs, graphs, strict=True)), strict=True)
+    start, end = runs[0].marks[0].at, runs[-1].marks[0].at
+    wall, thread = zip(*(run.phases(workload.graph, following.marks[0]) for run, following in itertools.pairwise(runs)), strict=True)
     figures = {"takes/h": 3600 * count / (end - start), "first": first, "MB": statistics.mean(map(len, files)) / 1e6}
     figures |= {phase: statistics.mean(times[phase] for times in wall) for phase in PHASES}
     figures |= {f"{phase} CPU": statistics.mean(times[phase] for times in thread) for phase in ("decode", "save")}
@@ -136,7 +136,7 @@ async def run_side(name: str, server: Server, workloads: list[Workload], count: 
             figures = {key: round(value, 2) for key, value in results[-1][0].items()}
             print(f"{name}, {workload.template}, {workload.kind}: {figures}", file=sys.stderr, flush=True)
         if workloads[0].template != workloads[-1].template:
-            again = await monitor.wait(await submit(server, USERS[0], workloads[0].take(count)))
+            again = await monitor.wait(await submit(server, USERS[0], workloads[0].take(count + 1)))
             results[0][0]["switch"] = again.ended - again.marks[0].at
     return results
 

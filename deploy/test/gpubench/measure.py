@@ -39,12 +39,14 @@ class Run:
     failure: str = ""
     done: asyncio.Event = field(default_factory=asyncio.Event)
 
-    def phases(self, graph: Graph) -> tuple[dict[str, float], dict[str, float]]:
+    def phases(self, graph: Graph, next_job: Mark) -> tuple[dict[str, float], dict[str, float]]:
         """Returns each phase's wall time, and the CPU time of the job's busiest thread, which is the executing one."""
-        first, last = self.marks[0].threads, self.marks[-1].threads
+        # A workshop announces a result once it is stored, which can be after the next job has started.
+        marks = [*(mark for mark in self.marks if mark.at < next_job.at), next_job]
+        first, last = marks[0].threads, marks[-1].threads
         executing = max(first.keys() & last.keys(), key=lambda thread: last[thread] - first[thread])
         wall, thread = dict.fromkeys(PHASES, 0.0), dict.fromkeys(PHASES, 0.0)
-        for start, end in itertools.pairwise(self.marks):
+        for start, end in itertools.pairwise(marks):
             node_class = graph.get(start.node or "", {}).get("class_type", "")
             phase = next(name for name, pattern in PHASES.items() if re.search(pattern, node_class))
             wall[phase] += end.at - start.at
