@@ -351,7 +351,8 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 		s.says(t, "hasn't been prepared on the Templates page", "rehearse", "--json")
 	}
 	does(t, s.Agent, "pack", "rollback", "old")
-	e2e.Until(t, time.Minute, "its node is gone", func() bool {
+	// The gateway waits ten times as long as it took to read the last node list, which is long on a busy machine.
+	e2e.Until(t, 5*time.Minute, "its node is gone", func() bool {
 		_, _, raw, _ := ann.Do("GET", "/object_info/Old", nil)
 		return !bytes.Contains(raw, []byte("Old"))
 	})
