@@ -22,7 +22,7 @@ type workerCommands struct {
 	Stop    workerAct  `cmd:"" help:"Stop ComfyUI on a GPU until you start it again."`
 	Start   workerAct  `cmd:"" help:"Start ComfyUI on a stopped GPU."`
 	Free    workerAct  `cmd:"" help:"Free memory on an idle GPU."`
-	Release workerAct  `cmd:"" help:"Return a quarantined GPU to service so it accepts jobs again."`
+	Release workerAct  `cmd:"" help:"Return a GPU to service without waiting for it to return automatically."`
 
 	PaidOnly workerPaidOnly `cmd:"" help:"Reserve a worker, such as a ComfyUI on a CPU, for jobs that only call a paid service. It receives participants' Comfy.org keys."`
 }

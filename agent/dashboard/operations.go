@@ -167,7 +167,7 @@ func (v *Core) actions() api.Table {
 		api.Op("gpus.stop", "stop-worker", api.Machines, worker, "Stop a GPU's ComfyUI.", commanded).Needs("worker"),
 		api.Op("gpus.start", "start-worker", api.Machines, worker, "Start a GPU's ComfyUI.", commanded).Needs("worker"),
 		api.Op("gpus.free-memory", "free-worker", api.Machines, worker, "Unload a GPU's models.", commanded).Needs("worker"),
-		api.Op("gpus.release", "release-worker", api.Machines, worker, "Return a quarantined GPU to service.", commanded).Needs("worker"),
+		api.Op("gpus.release", "release-worker", api.Machines, worker, "Return a GPU to service.", commanded).Needs("worker"),
 		api.Op("gpus.reserve", "paid-worker", api.Machines, paid, "Reserve a worker for jobs that only call a paid service.", &state.SetPaidOnly{}).Needs("worker"),
 		api.Op("gpus.unreserve", "gpu-worker", api.Machines, paid, "Make a reserved worker a GPU again.", &state.SetPaidOnly{}).Needs("worker"),
 

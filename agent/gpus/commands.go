@@ -131,8 +131,11 @@ func (w *worker) obey(ctx context.Context, in command) error {
 		}
 		return nil
 	case status.ReleaseWorker:
-		w.gpu.Uncordon(gpu.Quarantine)
+		w.gpu.Uncordon(gpu.MemoryTaken)
 		w.gpu.Uncordon(gpu.NeedsRestart)
+		if why := w.gpu.CordonedFor(); why != "" {
+			return cluster.Errorf(cluster.Conflict, "GPU %s is still out of service: %s", w.id, why)
+		}
 		return nil
 	}
 	if w.process == nil {
@@ -142,7 +145,6 @@ func (w *worker) obey(ctx context.Context, in command) error {
 	switch in.Do {
 	case status.RestartWorker:
 		w.gpu.HandBack(jobs.Because(jobs.WhyComfyRestarted, in.Actor))
-		w.gpu.Uncordon(gpu.Quarantine)
 		w.process.Restart("restarted " + by)
 	case status.StopWorker:
 		w.gpu.HandBack(jobs.Because(jobs.WhyComfyStopped, in.Actor))

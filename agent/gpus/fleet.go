@@ -197,6 +197,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		cfg.Version = "" // the workshop may have moved on
 	}
 	cfg.DynamicVRAMFailed = f.recordDynamicVRAMError(w)
+	cfg.OthersHoldMemory = func() bool { return f.othersHoldMemory(w) }
 	w.shareVRAM(&cfg)
 	w.join(&cfg, n.Self.Name)
 	cfg.Footage.Cache, cfg.DiskFull, cfg.ExpectsSpace = f.footage, f.diskFull, f.expectsSpace

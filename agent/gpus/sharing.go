@@ -3,6 +3,7 @@ package gpus
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/gpus/internal/vram"
 	"github.com/ahelme/comfyume/cluster"
@@ -52,6 +53,15 @@ func (w *worker) shareVRAM(cfg *gpu.Config) {
 	// A process is only asked to unload after it has had a job, so w.gpu is set by then.
 	w.tenant = w.card.vram.Join(func(ctx context.Context) error { return w.gpu.UnloadModels(ctx) })
 	cfg.AdmitToGPU = func(ctx context.Context, j *jobs.Job) (gpu.VRAMUse, error) { return w.tenant.Admit(ctx, j) }
+}
+
+// othersHoldMemory reports whether another worker or environment may hold memory on a worker's GPU.
+// An attached ComfyUI's GPU is unknown, so it may be any.
+func (f *Fleet) othersHoldMemory(w *worker) bool {
+	return slices.ContainsFunc(f.everyone(), func(other *worker) bool {
+		sameGPU := other.card.index == w.card.index || other.card.index < 0 || w.card.index < 0
+		return other != w && sameGPU && other.gpu.HoldsMemory()
+	})
 }
 
 // sharedQueue tells the scheduler about a shared GPU.

@@ -109,7 +109,7 @@ var (
 		Code: "gpu-out-of-service", Level: status.Fail, Blocks: status.BlocksGPU, Check: "ComfyUI",
 		Title:   "{label} is out of service",
 		Summary: "{label} is out of service.",
-		Advice:  "Check that no other program is using it, then return it to service.",
+		Advice:  "Its row under Setup > Machines says why. Fix that, then return it to service if it doesn't return automatically.",
 		Admin:   cure.WorkerRelease, AdminArg: "{worker}", Button: action("release-worker", "gpus.release", "Return to service"), CausedBy: []*Kind{IsolationFailed, GPUDiskFull, VolumeStalled},
 	})
 	GPUUnmeasured = declare(Kind{

@@ -113,7 +113,7 @@ const (
 // ComfyUI.
 const (
 	WorkerLog         Cure = "Check ComfyUI's log: `comfyume-agent worker log %s`"
-	WorkerRelease     Cure = "Check whether another program is using the GPU, then return the GPU to service: `comfyume-agent worker release %s`"
+	WorkerRelease     Cure = "Fix the cause. If the GPU doesn't return to service automatically, run `comfyume-agent worker release %s`"
 	OnePage           Cure = "The machine may be overloaded, or another program may be connected to ComfyUI with the agent's client ID. Make sure only this agent can reach ComfyUI's port."
 	OwnUser           Cure = "Run the agent as root so that each ComfyUI process gets its own system user. To set this up as a service, see `comfyume-agent unit --help`"
 	EachUser          Cure = "Remove --comfyui-user so that each ComfyUI process gets its own system user."

@@ -490,7 +490,7 @@ const (
 	StopWorker    Verb = "stop-worker"    // end it until it is started
 	StartWorker   Verb = "start-worker"
 	FreeWorker    Verb = "free-worker"    // let it give the GPU's memory back
-	ReleaseWorker Verb = "release-worker" // out of quarantine
+	ReleaseWorker Verb = "release-worker" // return it to service
 	PaidWorker    Verb = "paid-worker"    // reserve it for jobs that only call a paid service
 	GPUWorker     Verb = "gpu-worker"     // undo that
 	AllowPack     Verb = "allow-pack"     // pages get the files of Pack, in the form whose digest begins with Form

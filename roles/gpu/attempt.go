@@ -264,6 +264,7 @@ func (a *attempt) run(ctx context.Context) error {
 		}
 	}
 	a.w.listen(a.in)
+	a.w.loaded.Store(true)
 	a.busy.Store(false)
 	generation := a.w.run
 	a.lastEvent.Store(time.Now().UnixNano())

@@ -16,7 +16,6 @@ import (
 
 // Why a worker takes no jobs. Each reason is taken away on its own.
 const (
-	Quarantine   = "quarantine"    // it had trouble; a person lets it go on
 	Leaving      = "leaving"       // its machine is drained or about to be taken away
 	WrongVersion = "wrong version" // ComfyUI is not what it shall be
 )
@@ -122,6 +121,7 @@ func (w *Worker) Free(ctx context.Context) error {
 	if err := w.client.Free(ctx); err != nil {
 		return fmt.Errorf("could not free GPU memory: %w", err)
 	}
+	w.loaded.Store(false)
 	_, err := w.systemStats(ctx)
 	return err
 }

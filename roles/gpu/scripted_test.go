@@ -32,7 +32,8 @@ type scripted struct {
 	reading func()                           // is called before they are answered
 	files   map[string]string                // other answers, by escaped path and query
 
-	unhealthy func() bool // whether /system_stats fails
+	unhealthy func() bool   // whether /system_stats fails
+	stats     func() string // replaces its usual answer
 
 	mu          sync.Mutex
 	conns       map[net.Conn]bool
@@ -66,6 +67,10 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 	mux.HandleFunc("GET /api/system_stats", func(w http.ResponseWriter, _ *http.Request) {
 		if s.unhealthy != nil && s.unhealthy() {
 			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		if s.stats != nil {
+			_, _ = io.WriteString(w, s.stats())
 			return
 		}
 		io.WriteString(w, `{"system":{"comfyui_version":"9.9"},"devices":[{"name":"none","vram_total":1,"vram_free":1}]}`)

@@ -147,6 +147,8 @@ type Config struct {
 	Share int
 	// AdmitToGPU waits until a job fits beside those of the other workers. Nil: it always does.
 	AdmitToGPU func(context.Context, *jobs.Job) (VRAMUse, error)
+	// OthersHoldMemory reports whether another of the workshop's ComfyUIs may hold memory on this GPU. Nil = never.
+	OthersHoldMemory func() bool
 	// Logger hears of jobs and troubles, never of prompts. Nil discards.
 	Logger *slog.Logger
 	// RenewEvery is how often a lease is renewed; 0 means 1 s: a cancel is heard
@@ -184,12 +186,14 @@ type Worker struct {
 	upset atomic.Bool   // what has the turn came to nothing, and is being ended
 
 	converting atomic.Int32 // how many jobs' proxies are being made
+	loaded     atomic.Bool  // see HoldsMemory
 
 	// Used by whoever has the turn.
 	probed bool        // what is known is of the ComfyUI at the other end
 	wasCut bool        // the connection was lost since the last probe, so ComfyUI may have been restarted
 	run    int         // generation of the process at the other end, 0 = not ours
 	inbox  *wire.Inbox // of the job that has the turn, on this connection and on the next
+	vram   memoryWatch
 
 	reader reader
 
@@ -199,7 +203,6 @@ type Worker struct {
 	attempts []*attempt              // what is held, oldest first
 	shown    *attempt                // whose doings the status tells
 	reclaim  context.CancelCauseFunc // withdraws the claim that waits, nil without one
-	ooms     []oom                   // jobs that ran out of memory a short while ago
 	missed   []time.Time             // when it was found that events of a job had not come
 
 	recheckPending atomic.Bool // recheck found no claim to withdraw, so the next one must not start
@@ -385,6 +388,7 @@ func (w *Worker) ready(ctx context.Context) error {
 		w.wasCut = false
 		w.Uncordon(NeedsRestart)
 	}
+	w.checkMemory(ctx)
 	w.note(func(s *Status) {
 		s.Job, s.NodeID, s.Value, s.Max = nil, "", 0, 0
 		if s.Phase, s.Problem = Idle, ""; w.CordonedFor() != "" {
