@@ -2541,6 +2541,7 @@ declare namespace API {
     enrolled?: boolean;
     instructor?: boolean;
     advice?: string;
+    priority_until?: number;
   };
   type PicturesFactsReply = {
     private?: boolean;

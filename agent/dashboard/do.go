@@ -199,6 +199,26 @@ func (v *Core) move(ctx context.Context, a moveRequest) (err error) {
 	return moved(v.proposer(ctx).Propose(ctx, m))
 }
 
+// prioritise starts or ends a participant's priority. A job that was placed behind another would
+// keep waiting for it, so it gets its own position back.
+func (v *Core) prioritise(ctx context.Context, in boostRequest) error {
+	if err := v.commit(ctx, &state.SetBoost{User: in.User, Until: in.Until}); err != nil || in.Until <= v.Now().UnixMilli() {
+		return err
+	}
+	var placed []jobs.ID
+	v.Node.Core.Machine.Jobs(func(t *jobs.Table) {
+		for _, j := range t.Open(in.User) {
+			if j.State.Waiting() && j.Behind != (jobs.ID{}) {
+				placed = append(placed, j.ID)
+			}
+		}
+	})
+	if len(placed) == 0 {
+		return nil
+	}
+	return v.move(ctx, moveRequest{Verb: status.UnmoveJobs, Jobs: placed})
+}
+
 // moved reads an answer; that nothing was moved is a refusal.
 func moved(out cluster.Outcome, err error) error {
 	if err != nil {

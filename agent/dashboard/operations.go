@@ -133,8 +133,7 @@ func (v *Core) actions() api.Table {
 		api.Op("queue.set-order", "mode", api.Staff, action(v.setOrder), "Set the queue order.", &state.SetMode{}).Needs("mode"),
 		api.Op("queue.set-class-mode", "class", api.Staff, action(v.setClass), "Set the class mode.", &state.SetClass{}).Needs("mode"),
 		api.Op("queue.set-overnight", "dailies", api.Overnight, action(v.planNight), "Schedule overnight renders, or stop them if night is omitted.", &dailies.SetNight{}),
-		commits(v, "queue.prioritise", "boost", api.Staff, "Start a participant's jobs first.",
-			func(in boostRequest) *state.SetBoost { return &state.SetBoost{User: in.User, Until: in.Until} }).Needs("user"),
+		api.Op("queue.prioritise", "boost", api.Staff, action(v.prioritise), "Start a participant's jobs first.", &state.SetBoost{}, &jobs.Move{}).Needs("user"),
 
 		commits(v, "limits.set-jobs", "quota", api.Limits, "Set a participant's job limits, or everyone's. 0 is no limit.", func(in quotaRequest) *state.SetQuota {
 			return &state.SetQuota{Quota: state.Quota{User: in.User, Queued: in.Queued, Running: in.Running, Minutes: in.Minutes}}

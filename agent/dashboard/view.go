@@ -113,6 +113,11 @@ func (v *Core) View() status.View {
 		p := &out.People[i]
 		p.Used, p.Disk, p.Bound = used[p.Name], disks[p.Name], set.Quota(p.Name).Bytes
 		p.Instructor, p.Enrolled = p.Name == v.Instructor, enrolled[p.Name]
+		for _, b := range set.Boosts {
+			if b.User == p.Name && b.Until > now.UnixMilli() {
+				p.PriorityUntil = b.Until
+			}
+		}
 	}
 	out.Classroom = v.classroom(out.People)
 	out.Counts.People = len(out.People)

@@ -453,6 +453,8 @@ type Person struct {
 	Instructor bool `json:"instructor,omitempty"`
 	// Advice is Cure for the instructor, if Cure needs a terminal.
 	Advice string `json:"advice,omitempty"`
+	// PriorityUntil is when their jobs stop going first, or 0 if they have no priority.
+	PriorityUntil int64 `json:"priority_until,omitempty"`
 }
 
 // Act is one line of the audit.

@@ -83,6 +83,7 @@ export function drawPerson() {
     ["question", p.hand > 0 && question(p), help],
     ["trouble", trouble(p, s, ended), help],
     ["deeds", { name: p.name, disabled: p.disabled, paused, look: p.look }, deeds],
+    ["priority", p.priority_until > now() && p.priority_until, priority],
     ["work", jobs.length > 0 && { jobs, paused: view.head.paused }, work],
     ["results", resultsOf(shown, ended[0]?.id ?? "", changed), takes],
     ["refused", refused.length > 0 && refused, wrong],
@@ -149,6 +150,9 @@ function deeds({ name, disabled, paused, look }) {
   ];
   return el("section", el("div.grid-deeds", all.map(([words, icon, press]) => button(words, { icon, press, acts: true }))));
 }
+
+/** @type {(end: number) => HTMLElement} */
+const priority = (end) => el("section", el("p.quiet", `Their jobs have priority until ${clock(end)}.`));
 
 function work({ jobs, paused }) {
   const when = (j) => {
