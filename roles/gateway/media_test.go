@@ -137,6 +137,33 @@ func TestViewRanges(t *testing.T) {
 	}
 }
 
+func TestTwoDotsAreOnlySpecialAsAWholeSegment(t *testing.T) {
+	w := open(t, options{visited: true})
+	view := func(area, folder, name string) string {
+		return "/view?" + url.Values{"type": {area}, "subfolder": {folder}, "filename": {name}}.Encode()
+	}
+	for i, name := range []string{"wait...png", "Screenshot at 3.26.01 p.m..png", "And then... night_00001_.png", "..a.png"} {
+		const folder = "day 1..2"
+		w.upload(ann, "/upload/image", part{"image", name, "upload"}, part{"subfolder", "", folder}).want(t, 200)
+		id := fmt.Sprint("p", i)
+		w.submit(ann, "c", id)
+		s := w.assign(ann, id).begin()
+		result := files.NewOutput{Item: "9/images/0", Area: files.Output, Sub: folder, Name: name, Ref: w.put([]byte("result")), Size: 6}
+		w.do(&files.PutOutputs{User: ann, Prompt: id, Worker: "gpu/0", Epoch: 1, Outputs: []files.NewOutput{result}})
+		s.done(name)
+		for area, want := range map[string]string{"input": "upload", "output": "result"} {
+			if got := w.get(ann, view(area, folder, name)).want(t, 200).body; got != want {
+				t.Errorf("%s in %s is %q", name, area, got)
+			}
+			w.get(bob, view(area, folder, name)).want(t, 404)
+			for _, climbing := range []string{"..", "../" + name, `..\` + name, "a/../" + name, name + "/.."} {
+				w.get(ann, view(area, folder, climbing)).want(t, 400)
+			}
+			w.get(ann, view(area, folder+"/../"+folder, name)).want(t, 403)
+		}
+	}
+}
+
 // Which file a page means: annotations, subfolders, areas; and how it may show it.
 func TestViewFinds(t *testing.T) {
 	w := open(t, options{visited: true})

@@ -36,6 +36,10 @@ func TestOwnModelIsItsOwnersAlone(t *testing.T) {
 		{"loras", "a.safetensors", good[:499], "is incomplete"},
 		{"checkpoints", "sd.safetensors", good, "The workshop already has a model called"},
 		{"checkpoints", "../../mine.safetensors", good, `"name":"mine.safetensors"}`},
+		{"loras", "UP.SAFETENSORS", "PK\x03\x04 pickled", "can run code"},
+		{"loras", "UP.SAFETENSORS", string(weightstest.Noise(2, 500)), `"name":"UP.safetensors"}`},
+		{"loras", "UP.SafeTensors", good, "You already have a model called UP.safetensors"},
+		{"loras", "UP.CKPT", good, "must be .safetensors"},
 		{"checkpoints", "mine.safetensors", good, "You already have a model called"},
 	} {
 		if got := bring(c[0], c[1], c[2]); !strings.Contains(got, c[3]) {

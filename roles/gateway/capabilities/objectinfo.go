@@ -282,7 +282,7 @@ func pick(names []string, flag string) []string {
 				continue
 			}
 		case "video_upload":
-			if kind != "video" && path.Ext(n) != ".gif" {
+			if kind != "video" && !strings.EqualFold(path.Ext(n), ".gif") {
 				continue
 			}
 		case "audio_upload":

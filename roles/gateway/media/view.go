@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -91,7 +92,8 @@ func (m *Store) ViewWith(c *web.Call, uploadProxy func(*web.Call, files.File)) {
 			folder = string(files.Output)
 		}
 	}
-	if strings.HasPrefix(name, "/") || strings.Contains(name, "..") || !files.Area(folder).Valid() {
+	segments := strings.Split(strings.ReplaceAll(name, `\`, "/"), "/")
+	if strings.HasPrefix(name, "/") || slices.Contains(segments, "..") || !files.Area(folder).Valid() {
 		c.Empty(fasthttp.StatusBadRequest)
 		return
 	}

@@ -8,6 +8,7 @@ package ownmodels
 import (
 	"context"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -104,6 +105,13 @@ func (d *Desk) Fits(id catalogue.ID, size int64) error {
 // StoredAsInput reports whether a file for a model folder is kept as an ordinary upload, and travels with each job.
 func StoredAsInput(name string) bool { return workflow.IsLUT(name) }
 
+// StoredName puts a model's extension in lower case. Code that chooses a loader by the exact
+// extension would otherwise read UP.SAFETENSORS as a pickle.
+func StoredName(name string) string {
+	ext := path.Ext(name)
+	return strings.TrimSuffix(name, ext) + strings.ToLower(ext)
+}
+
 func (d *Desk) checkName(id catalogue.ID) error {
 	if StoredAsInput(id.Name) {
 		return cluster.Errorf(cluster.Invalid, "To use a LUT, download it to your computer, then drop it on the Uploads page.")
@@ -167,7 +175,7 @@ func (d *Desk) with(c *web.Call, do func(catalogue.Model) (string, error)) {
 // resolve replaces a pasted link with its file's, and takes a missing name or folder from the source.
 func (d *Desk) resolve(ctx context.Context, m catalogue.Model) (catalogue.Model, error) {
 	file, err := d.Hub.Resolve(ctx, hub.LinkOf(m), m.ID)
-	m.Link, m.Folder, m.Name = file.Link, file.Folder, file.Name
+	m.Link, m.Folder, m.Name = file.Link, file.Folder, StoredName(file.Name)
 	return m, err
 }
 

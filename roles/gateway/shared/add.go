@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -14,9 +13,6 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
-
-// repeatedDots can come from a title, and /view refuses a file name that has them.
-var repeatedDots = regexp.MustCompile(`\.{2,}`)
 
 // Add is POST /workshop/shared/{share}/add. It copies the take to the caller's uploads, unless it is
 // already there, and records who made it.
@@ -57,7 +53,6 @@ func (h *Handler) add(c *web.Call, e *entry) (f files.File, err error) {
 			return upload, nil
 		}
 	}
-	name := repeatedDots.ReplaceAllString(view.File.Name, ".")
-	f.Place, err = h.Media.Enter(c, files.PutInput{Place: files.Place{Area: files.Input, Name: name}, Size: content.Size()}, content)
+	f.Place, err = h.Media.Enter(c, files.PutInput{Place: files.Place{Area: files.Input, Name: view.File.Name}, Size: content.Size()}, content)
 	return f, err
 }

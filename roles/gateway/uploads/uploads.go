@@ -100,6 +100,8 @@ func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
 	}
 	if ownmodels.StoredAsInput(s.Name) {
 		s.Folder = ""
+	} else if s.Folder != "" {
+		s.Name = ownmodels.StoredName(s.Name)
 	}
 	s.Since = d.since(user)
 	all, coming := d.unfinished(user), quota.Upload{Bytes: s.Size, Copied: true}

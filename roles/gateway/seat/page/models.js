@@ -38,7 +38,7 @@ export function followModels(changed) {
   setInterval(async () => {
     if (document.hidden || !app.extensionManager?.workflow?.activeWorkflow) return;
     const values = nodes().flatMap((n) => (n.mode ? [] : n.widgets ?? [])).map((w) => w.value);
-    const now = values.filter((v) => typeof v === "string" && /\.(safetensors|gguf|ckpt|pth?)$/.test(v));
+    const now = values.filter((v) => typeof v === "string" && /\.(safetensors|gguf|ckpt|pth?)$/i.test(v));
     if (now.length && Date.now() - asked > 60_000) {
       asked = Date.now();
       licences = await api.fetchApi("/workshop/models/licences").then((r) => r.json()).catch(() => licences);

@@ -356,7 +356,7 @@ func TestLargeCutsAreScaledDown(t *testing.T) {
 }
 
 func TestRendersAreNamedAfterTheTitle(t *testing.T) {
-	for title, want := range map[string]string{"The Lighthouse": "The Lighthouse (id).mp4", "灯台 1/2... or not...": "灯台 1_2. or not (id).mp4", "..": "Cut (id).mp4", "My cut": "Untitled film (id).mp4"} {
+	for title, want := range map[string]string{"The Lighthouse": "The Lighthouse (id).mp4", "灯台 1/2... or not...": "灯台 1_2... or not (id).mp4", "..": "Cut (id).mp4", "My cut": "Untitled film (id).mp4"} {
 		if got := placeOf(title, "id").Name; got != want {
 			t.Errorf("%q is stored as %q", title, got)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"regexp"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -86,13 +85,9 @@ func (s *Service) hasTake(u cluster.User, id string) (found bool) {
 
 const maxFileTitle = 120 // bytes
 
-var repeatedDots = regexp.MustCompile(`\.{2,}`)
-
 // placeOf names a render "TITLE (ID).mp4". Marks and notes are kept by name, so a name must never be reused.
 func placeOf(title, id string) files.Place {
 	title = saved.RemoveKeysFromText(cut.ShownTitle(title), nil) // Viewers see file names unfiltered.
-	// /view refuses a name with two dots in a row.
-	stem := strings.TrimRight(repeatedDots.ReplaceAllString(cluster.Clip(title, maxFileTitle), "."), ". ")
-	stem = cmp.Or(strings.TrimLeft(stem, ". "), "Cut")
+	stem := cmp.Or(strings.Trim(cluster.Clip(title, maxFileTitle), ". "), "Cut")
 	return files.Place{Area: files.Output, Subfolder: cut.RenderFolder, Name: parcel.Name(stem + " (" + id + ").mp4")}
 }
