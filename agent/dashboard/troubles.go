@@ -123,7 +123,7 @@ func (g *GPUOnly) Troubles(context.Context, string) (status.Troubles, error) {
 
 // jobCure says what to do about a failed job, by the type of its failure.
 func jobCure(f *jobs.Failure) cure.Cure {
-	if strings.Contains(f.Type, "OutOfMemory") {
+	if f.OutOfMemory() {
 		return cure.SmallerJob
 	}
 	if f.Message.Unquote().Is(jobs.WhyInputTooLarge) {

@@ -85,6 +85,9 @@ type Failure struct {
 	NodeType string `cbor:"4,keyasint,omitempty" json:"node_type"`
 }
 
+// OutOfMemory reports whether the job ran out of GPU memory.
+func (f *Failure) OutOfMemory() bool { return strings.Contains(f.Type, "OutOfMemory") }
+
 // maxFailure bounds the strings of a Failure so that a row stays small.
 const maxFailure = 400
 

@@ -89,6 +89,7 @@ func TestDailies(t *testing.T) {
 		p.WaitText("Change at least one setting")
 		p.Text(`((e) => (e.focus(), e.select()))(document.querySelector(".prompt-bar [name=width]")), ""`)
 		p.Type("112")
+		p.WaitText("may run out of GPU memory")
 		look(t, p, "dailies-ask")
 		p.ClickOn(".prompt-bar .go .button", 1)
 		waitForTonight(p, i+1)

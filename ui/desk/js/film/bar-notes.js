@@ -28,7 +28,7 @@ const textName = ({ label, value }) => (value && /^(Prompt \d+|String [a-z])$/.t
 /** @type {(form: import("../form/form-model.js").Form, plan: import("../form/take-plan.js").Plan) => string} */
 function sizeNote({ mode, settings, response: { makes, estimate, no_draft: noDraft } }, { isDraft, wantsDraft }) {
   if (mode === "overnight")
-    return `Change the size or another setting. The prompt and seed stay the same, but another size gives a different ${makes === "image" ? "image" : "video"}.`;
+    return `Choose what to change. The prompt and seed stay the same, but another size gives a different ${makes === "image" ? "image" : "video"}.`;
   if (isDraft) return "Render in full finishes a draft with the same framing and motion. Faces and voices may change.";
   if (wantsDraft && noDraft) return estimate?.price ? "Paid workflows can't make drafts, so this makes a finished take." : noDraft;
   const hasSize = settings.some(({ role }) => ["width", "height", "size"].includes(role));
@@ -70,7 +70,7 @@ export class BarNotes {
     const { form, plan } = bar,
       preview = this.#controls?.preview,
       isOvernight = form?.mode === "overnight",
-      limits = preview && !isOvernight ? preview.estimate(plan.count).slice(2) : [];
+      limits = (isOvernight ? preview?.overnightWarnings() : preview?.estimate(plan.count).slice(2)) ?? [];
     this.#bar = bar;
     this.#promptWarning.textContent = plan?.promptField?.dynamic && bar.prompt !== plan.promptField.value ? promptWarning(bar.prompt) : "";
     this.#sizeNote.textContent = plan ? sizeNote(form, plan) : "";

@@ -1,5 +1,5 @@
 // The dialog that renders drafts in full, now or tonight. Film and Cut load it on demand.
-import { describeEstimate, totalTime, warning } from "../form/estimate.js";
+import { describeEstimate, exceededMemory, totalTime, warning } from "../form/estimate.js";
 import { getLatest } from "./changes.js";
 import { $, act, button, dialog, el, toast } from "./dom.js";
 import { get, postOnce } from "./gate.js";
@@ -135,7 +135,7 @@ function choices(renders, night, hasEnded, choose) {
       true,
       describeNight(night),
       estimates.some((estimate) => "allowance_ms" in estimate) && " This doesn't use your GPU allowance.",
-      warning(totalTime(estimates) > nightLeft && "This may not fit in the night."),
+      warning(exceededMemory(estimates) || (totalTime(estimates) > nightLeft && "This may not fit in the night.")),
     ),
   ];
 }

@@ -52,7 +52,7 @@ func describeCause(f *jobs.Failure, j *jobs.Job) explanation {
 	switch refusal := paidRefusal(message); {
 	case f.Type == "worker_lost":
 		e.Reason = machine + " stopped before the job finished. Retry the job. If this happens again, ask your instructor."
-	case strings.Contains(f.Type, "OutOfMemory"):
+	case f.OutOfMemory():
 		e.Reason = "The GPU ran out of memory. Use a lower resolution, fewer frames or a smaller model."
 	case jobview.SignInRejected(f):
 		e.Reason, e.KeyRejected = "Comfy.org didn't accept your API key. Select Retry to enter another.", true

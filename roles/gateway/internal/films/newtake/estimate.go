@@ -3,6 +3,7 @@ package newtake
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,11 +38,46 @@ type estimate struct {
 
 	Price *paidnodes.Price `json:"price,omitempty"`  // nil if it runs no paid node
 	NoGPU bool             `json:"no_gpu,omitempty"` // it only calls paid services
+
+	Memory memoryRisk `json:"memory,omitempty"`
+}
+
+// memoryRisk says why a job may run out of GPU memory. It is empty if one as large has succeeded.
+type memoryRisk string
+
+const (
+	memoryExceeded memoryRisk = "exceeded" // a job that was no larger has run out of it
+	memoryUntested memoryRisk = "untested"
+)
+
+// memoryRiskOf compares a prompt of src with recent jobs that have the same nodes and models.
+func (s *Service) memoryRiskOf(src *source, g *workflow.Graph) memoryRisk {
+	work := submit.WorkOf(g)
+	var recent []jobs.Job
+	s.Tables.Jobs(func(t *jobs.Table) {
+		recent = t.Recent(100, func(j *jobs.Job) bool { return j.Recipe.Work.Family == work.Family })
+	})
+	var proven int64 // the most pixels that have succeeded
+	for _, j := range recent {
+		if j.State == jobs.Done {
+			proven = max(proven, j.Recipe.Work.Pixels)
+		}
+	}
+	ranOut := func(j jobs.Job) bool {
+		return j.Failure != nil && j.Failure.OutOfMemory() && proven < j.Recipe.Work.Pixels && j.Recipe.Work.Pixels <= work.Pixels
+	}
+	switch {
+	case slices.ContainsFunc(recent, ranOut):
+		return memoryExceeded
+	case work.Pixels <= proven, src.isTake() && !src.failed && work.Pixels <= submit.WorkOf(src.graph).Pixels:
+		return ""
+	}
+	return memoryUntested
 }
 
 // estimate describes a job with g, which is a prompt of src.
 func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate {
-	e := estimate{GPUTime: s.gpuTime(src, g), Price: s.price(c, src, g)}
+	e := estimate{GPUTime: s.gpuTime(src, g), Price: s.price(c, src, g), Memory: s.memoryRiskOf(src, g)}
 	var notes []string
 	user, worker := c.User, "GPU"
 	outlook := s.Prompts.Outlook(user)
