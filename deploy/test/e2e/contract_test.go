@@ -122,6 +122,8 @@ func loadAndSave(name string) e2e.Graph {
 func checkVideo(t *testing.T, c *e2e.Client) {
 	t.Helper()
 	output, file := savedVideo(t, c, e2e.Video(0x2060c0, 64, 12, 24, "video/shot"))
+	// ComfyUI 0.40 and later also describe the file.
+	output = strings.Replace(output, `,"metadata":{"kind":"video","width":64,"height":64,"duration":0.5,"fps":24.0,"frame_count":12}`, "", 1)
 	if want := `{"images":[{"filename":"shot_00001_.mp4","subfolder":"video","type":"output"}],"animated":[true]}`; output != want {
 		t.Errorf("SaveVideo's output is %s, want %s", output, want)
 	}
