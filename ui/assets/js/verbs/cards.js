@@ -33,19 +33,21 @@ export function showCards(all) {
   const wrong = all.filter((c) => c.error);
   const copy = button("Copy as text", { icon: "copy", press: () => navigator.clipboard?.writeText(text(cards)).then(() => toast("Sign-in details copied to the clipboard."), () => {}) });
   const sheet = () => el("ul.cards", cards.map(card));
-  dialog({
-    title: cards.length === 1 ? `Sign-in card for ${cards[0].title}` : count(cards.length, "sign-in card"), wide: cards.length > 1,
+  const paper = el("div#paper.paper", { "aria-hidden": "true" }, sheet());
+  const box = dialog({
+    title: cards.length === 1 ? `Sign-in card for ${cards[0].title}` : count(cards.length, "sign-in card"), wide: cards.length > 1, shownOnce: true,
     yes: cards.length ? "Print" : null, no: "Close", also: cards.length ? [copy] : [],
     body: [
       wrong.length > 0 && el("div.trouble", { "data-tone": "bad" }, el("b", `Couldn't create ${count(wrong.length, "sign-in card")}`), el("ul", wrong.map(refused))),
       cards.length > 0 && el("p.quiet", "Print or copy the cards now. They won't be shown again, but you can create new ones at any time."), sheet(),
     ],
     do: () => {
-      document.getElementById("paper").replaceChildren(sheet());
       setTimeout(() => print(), 50);
       return false; // a printer may have no paper
     },
   });
+  document.body.append(paper); // The browser's own Print uses it too.
+  box.addEventListener("close", () => paper.remove());
 }
 
 /** cards makes new passwords for some, or for everybody, after a question: the old ones end. */
@@ -81,7 +83,7 @@ const pass = (kind) =>
     const made = await ask({ user: name }, `api/${kind}`);
     if (!made) return;
     const [title, words] = passes[kind];
-    dialog({ title: `${title} for ${call(name)}`, body: [el("p", words(call(name)), ` It expires on ${day(made.until)} at ${clock(made.until)}.`), copyable(made.text, title, toast)] });
+    dialog({ title: `${title} for ${call(name)}`, shownOnce: true, body: [el("p", words(call(name)), ` It expires on ${day(made.until)} at ${clock(made.until)}.`), copyable(made.text, title, toast)] });
   });
 
 export const link = pass("link");
