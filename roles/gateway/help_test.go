@@ -25,7 +25,13 @@ func TestOwnPages(t *testing.T) {
 		if !strings.Contains(policy, "'sha256-"+base64.StdEncoding.EncodeToString(sum[:])+"'") || !strings.Contains(policy, "form-action 'self'") || strings.Contains(policy, "unsafe") || !strings.Contains(style, "--ground:") {
 			t.Errorf("%s: %d, its style is not the one that its policy allows: %s", target, a.status, policy)
 		}
-		if strings.Contains(page, "<script") != strings.Contains(policy, "script-src 'self'") || strings.Contains(page, " style=") {
+		source := "'self'"
+		if _, rest, isInline := strings.Cut(page, `<script type="module">`); isInline {
+			script, _, _ := strings.Cut(rest, "</script>")
+			sum := sha256.Sum256([]byte(script))
+			source = "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+		}
+		if strings.Contains(page, "<script") != strings.Contains(policy, "script-src "+source) || strings.Contains(page, " style=") {
 			t.Errorf("%s wants what its policy refuses", target)
 		}
 		if target != "/health" && !strings.Contains(page, `workshop/help"`) {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -260,6 +261,48 @@ func TestSignInLink(t *testing.T) {
 	if strings.Contains(w.logged.String(), text) {
 		t.Error("the log tells a link")
 	}
+}
+
+func TestLinkFormMayBeSubmittedTwice(t *testing.T) {
+	w := open(t, options{visited: true})
+	link, _, err := w.sign.NewLink(t.Context(), bob, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	formFor := func(text string) string {
+		_, rest, _ := strings.Cut(w.browser().open("/login?link="+text).want(t, 200).body, `name="attempt" value="`)
+		attempt, _, _ := strings.Cut(rest, `"`)
+		return "link=" + text + "&attempt=" + attempt
+	}
+	form, otherForm := formFor(link), formFor(link)
+	var clicks sync.WaitGroup
+	for range 4 { // None of them has the cookie of an earlier one.
+		clicks.Go(func() {
+			if got := w.browser().send("POST", "/login", form).status; got != 303 {
+				t.Errorf("a click got status %d, want 303", got)
+			}
+		})
+	}
+	clicks.Wait()
+	b, other := w.browser(), w.browser()
+	b.send("POST", "/login", form).want(t, 303)
+	b.open("/user002/").want(t, 200)
+	b.send("POST", "/login", otherForm).want(t, 303) // a second tab
+	b.open("/login?link="+link).want(t, 303)
+	other.send("POST", "/login", otherForm).want(t, 401)
+	other.as(t, ann)
+	other.send("POST", "/login", otherForm).want(t, 401)
+	b.send("POST", "/logout", "everywhere=1").want(t, 200)
+	b.send("POST", "/login", form).want(t, 401)
+
+	card, row := signin.NewCard(time.Now())
+	w.do(&people.GiveCard{Name: bob, Card: row})
+	for range signin.CardUses { // A double click is one use.
+		form := formFor(card)
+		w.browser().send("POST", "/login", form).want(t, 303)
+		w.browser().send("POST", "/login", form).want(t, 303)
+	}
+	w.browser().open("/s/"+card).want(t, 401)
 }
 
 // TestSignInCard: a card is scanned with a laptop and a phone, and every morning. No page and

@@ -120,7 +120,7 @@ func (p *Page) Storage() string {
 // the tab at that time: the sign-in page is a good place.
 func (p *Page) FillStorage(entries string) {
 	p.t.Helper()
-	evaluate[bool](p, "fill the storage", fmt.Sprintf(`(() => { for (const [k, v] of Object.entries(%s)) localStorage.setItem(k, v); return true })()`, entries))
+	evaluate[bool](p, "fill the storage", fmt.Sprintf(`(() => { for (const [k, v] of Object.entries(%s)) localStorage[k] = v; return true })()`, entries))
 }
 
 // ClickOn clicks the last visible element of a selector, n times in a row, once the page has loaded
@@ -135,6 +135,12 @@ func (p *Page) ClickOn(selector string, n int) {
 			return r && document.readyState === 'complete' ? JSON.stringify([r.x + r.width / 2, r.y + r.height / 2]) : '';
 		})()`, selector))
 	})
+}
+
+// ClickBackdrop clicks the window's left edge, beside any dialog.
+func (p *Page) ClickBackdrop() {
+	p.t.Helper()
+	p.do("click beside the dialog", chromedp.MouseClickXY(5, 400))
 }
 
 // Workflow is what the frontend says about its open tab.

@@ -186,9 +186,13 @@ func (p *Page) leave(asked iter.Seq2[page.EventJavascriptDialogOpening, error]) 
 		if err != nil { // the tab is closed
 			return
 		}
+		p.seen.dialogs.Add(1)
 		_, _ = chromedp.Call(p.ctx, page.HandleJavaScriptDialog, page.HandleJavaScriptDialogParams{Accept: true})
 	}
 }
+
+// BrowserDialogs counts the browser's own dialogs in this tab, such as "Leave site?".
+func (p *Page) BrowserDialogs() int { return int(p.seen.dialogs.Load()) }
 
 // Window is one that a script of this browser opened, found by how its address begins. Who opened it may still hold it.
 func (b *Browser) Window(t testing.TB, o Options) *Page {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
@@ -44,6 +45,8 @@ type Frames struct {
 
 // collector keeps what the browser reports. The browser's reader calls see, the test reads the rest.
 type collector struct {
+	dialogs atomic.Int32
+
 	home string // host:port of the page under test
 
 	mu       sync.Mutex

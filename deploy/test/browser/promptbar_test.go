@@ -8,10 +8,6 @@ import (
 	"fmt"
 	"image"
 	"image/png"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -60,33 +56,22 @@ func TestUnsentPromptIsKeptUntilSignOut(t *testing.T) {
 	becomes(t, p, barPrompt, "Harbour: Boats drift")
 }
 
-// Browsers obey Clear-Site-Data on 127.0.0.1, so a proxy removes it, as if this were any other plain HTTP address.
 func TestSignOutClearsUnsentPromptsOverPlainHTTP(t *testing.T) {
 	t.Parallel()
 	a, _, _ := emptyFilm(t)
-	server, err := url.Parse(a.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	forward := httputil.NewSingleHostReverseProxy(server)
-	forward.ModifyResponse = func(r *http.Response) error {
-		r.Header.Del("Clear-Site-Data")
-		return nil
-	}
-	proxy := httptest.NewServer(forward)
-	t.Cleanup(proxy.Close)
-	p := browser.Open(t, browser.Options{URL: proxy.URL + "/user001/workshop/film", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "film"})
+	address := proxyTo(t, a, overPlainHTTP)
+	p := browser.Open(t, browser.Options{URL: address + "/user001/workshop/film", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "film"})
 	p.Screen(1440, 900, false)
 	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off", 2)
 	chooseTemplate(p, "sketch_text_to_video")
 	typePrompt(p, "Unsent fog")
 	becomes(t, p, "String(("+kept+`).includes("Unsent fog"))`, "true")
-	p.Goto(proxy.URL + "/user001/")
+	p.Goto(address + "/user001/")
 	p.WaitAppReady()
 	p.LoadGraph(strings.ReplaceAll(coreGraph(4), "tour", "Unsaved rain"))
 	hasWorkflow := func() bool { return strings.Contains(p.Read(inDatabases), "Unsaved rain") }
 	e2e.Until(t, 2*time.Minute, "the frontend keeps the workflow", hasWorkflow)
-	p.Goto(proxy.URL + "/logout")
+	p.Goto(address + "/logout")
 	p.Submit()
 	p.WaitText("You're signed out")
 	becomes(t, p, kept, "{}{}")

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"crypto/rand"
 	"errors"
 	"net/url"
 	"strings"
@@ -36,6 +37,9 @@ type signInView struct {
 // which would reveal the instructor's.
 func (v signInView) ForStaff() bool { return strings.HasPrefix(v.Next+"/", AdminPrefix) }
 
+// Attempt is a new random ID for a link's form, by which a second click on its button is recognised.
+func (signInView) Attempt() string { return rand.Text() }
+
 // Card is /s/TEXT, where the code on a sign-in card leads.
 func (p *Pages) Card(ctx *fasthttp.RequestCtx) {
 	p.signInPage(ctx, strings.TrimPrefix(web.RawPath(ctx), web.CardPrefix))
@@ -66,7 +70,9 @@ func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 	v := signInView{Next: string(ctx.QueryArgs().Peek("next"))}
 	if link != "" {
 		if err := p.meant(ctx, &v, link); err != nil {
-			p.notSignedIn(ctx, v, err)
+			if !p.continuesSession(ctx, link, url.Values{"next": {v.Next}}, err) {
+				p.notSignedIn(ctx, v, err)
+			}
 			return
 		}
 		if (v.Card || v.Next != "") && string(p.here(ctx)) == v.Name {
@@ -76,6 +82,17 @@ func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 		}
 	}
 	p.show(ctx, v)
+}
+
+// continuesSession sends a browser on if a link was refused but its user is already signed in there,
+// as after Back or in a second tab. It reports whether it did.
+func (p *Pages) continuesSession(ctx *fasthttp.RequestCtx, link string, form url.Values, refusal error) bool {
+	u := p.here(ctx)
+	if cluster.CodeOf(refusal) != cluster.Unauthorized || u == "" || !p.signIn.WasLinkFor(link, u) {
+		return false
+	}
+	web.Redirect(ctx, whereTo(form.Get("next"), u, p.startPage(ctx, u, form.Get("open"))), fasthttp.StatusSeeOther)
+	return true
 }
 
 // here is who is signed in in this browser, "" for nobody.
@@ -129,7 +146,10 @@ func (p *Pages) signedIn(ctx *fasthttp.RequestCtx) {
 	var id signin.Identity
 	if link := form.Get("link"); link != "" {
 		v = signInView{}
-		id, err = p.signIn.Redeem(p.life, link, web.Address(ctx))
+		id, err = p.signIn.RedeemAttempt(p.life, link, form.Get("attempt"), web.Address(ctx))
+		if p.continuesSession(ctx, link, form, err) {
+			return
+		}
 		if code := cluster.CodeOf(err); err != nil && code != cluster.Unauthorized {
 			v.Link, v.Next = link, form.Get("next") // it was not used up: the button may be pressed again
 			_ = p.meant(ctx, &v, link)              // what is wrong is said already
@@ -235,7 +255,7 @@ func (p *Pages) Logout(ctx *fasthttp.RequestCtx) {
 				v.AsStart = p.startPage(ctx, id.User, "")
 			}
 		}
-		web.Page(ctx, "signout", v)
+		web.SignOutPage(ctx, v)
 	case ctx.IsPost():
 		form, err := readForm(ctx)
 		if err != nil {

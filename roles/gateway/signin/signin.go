@@ -119,6 +119,9 @@ type SignIn struct {
 	cards  *tries                    // links of cards that do not work, of one address
 	took   atomic.Int64              // the last hash, in ns
 
+	redeeming singleflight.Group
+	redeemed  *memo[[32]byte, Identity] // by link and attempt
+
 	hashed, refused, limited, late atomic.Uint64
 }
 
@@ -140,6 +143,7 @@ func New(cfg Config) (*SignIn, error) {
 		homes: newMemo[string, struct{}](maxKnown, trust, cfg.Now), passes: newMemo[[32]byte, pass](maxKnown, reread, cfg.Now), spent: newMemo[string, struct{}](maxKnown, MaxLinkLife, cfg.Now),
 		people: newLimits(cfg.Now), nobody: newLimits(cfg.Now), madeUp: newTries(madeBurst, pairEvery, maxNames, cfg.Now),
 		sure: newMemo[[32]byte, struct{}](maxKnown, trust, cfg.Now), cards: newTries(cardBurst, pairEvery, maxNames, cfg.Now),
+		redeemed: newMemo[[32]byte, Identity](maxKnown, attemptLife, cfg.Now),
 	}
 	if _, err := rand.Read(s.key); err != nil {
 		return nil, fmt.Errorf("could not generate the sign-in cache key: %w", err)

@@ -4,13 +4,24 @@ import (
 	"html/template"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/ui"
 )
 
-// clearStorage deletes unsent prompts and unsaved workflows. Browsers ignore Clear-Site-Data over plain HTTP.
-const clearStorage template.JS = `localStorage.clear(); sessionStorage.clear(); indexedDB.deleteDatabase("comfy-workflow-drafts");`
+// SignOutPage answers with the page that asks whether to sign out, and lists the browser's unsaved work.
+func SignOutPage(ctx *fasthttp.RequestCtx, view any) {
+	pageCalling(ctx, "signout", view, "listUnsavedWork")
+}
 
-// SignedOutPage answers with the page that follows signing out, which clears the browser's storage.
+// SignedOutPage answers with the page that follows signing out, which ends the browser's other tabs and clears its storage.
 func SignedOutPage(ctx *fasthttp.RequestCtx) {
-	Page(ctx, "signedout", clearStorage)
-	ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, formPolicy+"; script-src '"+digest(string(clearStorage))+"'")
+	pageCalling(ctx, "signedout", nil, "endAllTabs")
+}
+
+// pageCalling answers with a page that calls a function of shared-browser.js. The script is inline, because loading one needs a session.
+func pageCalling(ctx *fasthttp.RequestCtx, name string, view any, function string) {
+	module, _ := ui.File("desk/js/parts/shared-browser.js")
+	script := string(module) + function + "();"
+	Page(ctx, name, map[string]any{"View": view, "Script": template.JS(script)})
+	ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, formPolicy+"; script-src '"+digest(script)+"'")
 }

@@ -37,6 +37,7 @@ export class Watchdog {
 /** Watches a participant's WebSocket, and confirms silence with a request before reporting an outage. */
 export class ServerMonitor {
   down = false;
+  #signedOut = false;
   #fallback = "";
   #handedBack = false;
   #messages = 0;
@@ -71,11 +72,24 @@ export class ServerMonitor {
   }
 
   /**
-   * Returns the inbox's item about an outage, if there is one.
+   * Returns the inbox's item about an outage or an ended session, if there is one.
    * @param {string} words The label of the button that downloads unsent work, which can't follow to another address.
    * @param {(() => File) | false} unsent False if there is nothing to download.
    */
   items(words, unsent) {
+    const save = unsent ? [{ words, press: () => download(unsent()) }] : [];
+    if (this.#signedOut)
+      return [
+        {
+          key: "signed-out",
+          urgent: true,
+          blocking: true,
+          label: "Signed out",
+          lead: "You've been signed out.",
+          text: "Keep this tab open and sign in again, or you may lose unsaved changes. If your password doesn't work, ask your instructor.",
+          buttons: [{ words: "Sign in", href: "/login", target: "_blank" }, ...save],
+        },
+      ];
     if (!this.down) return [];
     const open = this.#fallback ? [{ words: "Open that address", href: this.#fallback, target: "_blank" }] : [];
     return [
@@ -86,7 +100,7 @@ export class ServerMonitor {
         label: "Offline",
         lead: this.#handedBack ? "The class has moved back to its usual address." : "The server isn't responding.",
         text: `${this.#handedBack ? "" : "Reconnecting… "}Keep this tab open, or you'll lose any unsaved changes. ${this.advice()}`,
-        buttons: unsent ? [{ words, press: () => download(unsent()) }, ...open] : open,
+        buttons: [...save, ...open],
       },
     ];
   }
@@ -103,14 +117,15 @@ export class ServerMonitor {
       this.#page.reconnect();
     }
     const suspended = Date.now() - started > probeTimeout + late;
-    this.#setDown(!answered && (this.down || !suspended));
+    this.#setDown(!answered && (this.down || !suspended), [401, 403].includes(reply?.status));
   }
 
   /** @param {boolean} down */
-  #setDown(down) {
+  #setDown(down, signedOut = false) {
     this.#watchdog.reset(down ? probeEvery : silence);
-    if (down === this.down) return;
+    if (down === this.down && signedOut === this.#signedOut) return;
     this.down = down;
+    this.#signedOut = signedOut;
     this.#page.changed();
   }
 }

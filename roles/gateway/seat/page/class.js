@@ -25,6 +25,7 @@ import { followPacks, packs } from "./packs.js";
 import { followCharges, paidCards, sendKeyWhenRequired } from "./paid.js";
 import { repeats } from "./repeats.js";
 import { followPosters, keepNewestPreview, waitForSlowPreviews } from "./posters.js";
+import { claimBrowser, endTab, followSignIn } from "./shared-browser.js";
 import { followTitles } from "./titles.js";
 import { followUploads, uploads } from "./uploads.js";
 import { followVersions, versions } from "./versions.js";
@@ -42,6 +43,7 @@ const paid = (state) => paidCards(state, openJobs());
 
 const parts = [ended, models, inputs, uploads, versions, packs, missingRoutes, repeats, autoQueue, paid, waiting, pages, hand, signOut];
 
+const startAddress = location.href; // The frontend removes its query.
 let now = null;
 
 const draw = panel(clockWithZone, show);
@@ -56,8 +58,15 @@ const monitor = new ServerMonitor({ probeURL: api.apiURL("/workshop/class"), rec
 /** @returns {File} The open workflow, with its unsaved changes. */
 const openWorkflow = () => new File([JSON.stringify((app.rootGraph ?? app.graph).serialize())], "Unsaved workflow.json", { type: "application/json" });
 
+/** @returns {string[]} */
+const unsavedWorkflows = () => (app.extensionManager?.workflow?.modifiedWorkflows ?? []).map((tab) => `ComfyUI: ${tab.filename}`);
+
 function show() {
   if (!now) return; // the gateway has not said yet how things stand
+  if (claimBrowser(now.user)) { // The frontend may already have read the previous person's workflows.
+    history.replaceState(null, "", startAddress);
+    return endTab();
+  }
   setZone(now.time_zone);
   messages.update(now);
   listHandouts(now.handouts);
@@ -75,6 +84,7 @@ async function ask(path, body) {
   return said;
 }
 
+followSignIn({ unsaved: unsavedWorkflows, replaced: endTab });
 follow(show);
 followModels(show);
 followPacks(show);

@@ -1,4 +1,5 @@
 import { filmAddress } from "./destination.js";
+import { openSignOut } from "./shared-browser.js";
 
 /** link is a button of the panel that opens a page. */
 const link = (words, at, press = () => open(at)) => ({ key: at, quiet: true, buttons: [{ words, press }] });
@@ -6,4 +7,4 @@ const link = (words, at, press = () => open(at)) => ({ key: at, quiet: true, but
 /** pages are the ways to the workshop's other pages. */
 export const pages = () => [link("My film", "workshop/film", () => open(filmAddress())), link("Help", "workshop/help?for=comfyui")];
 
-export const signOut = () => [link("Sign out", "/logout", () => location.assign("/logout"))];
+export const signOut = () => [link("Sign out", "/logout", openSignOut)];

@@ -54,7 +54,7 @@ const choices = (e) =>
     "-",
     "Theme",
     ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),
-    ...(signedIn() ? ["-", assistant && `${assistant} (assistant)`, { icon: "close", words: "Sign out", acts: false, run: leave }] : []),
+    ...(signedIn() ? ["-", assistant && `${assistant} (assistant)`, { icon: "close", words: "Sign out of this tab", acts: false, run: leave }] : []),
   ]);
 
 $("find").setAttribute("aria-label", "Search or run a command Ctrl K");

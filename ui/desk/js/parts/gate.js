@@ -42,7 +42,7 @@ async function dropped() {
 const isOwnUser = (user) => (connection.user ||= user) === user;
 
 /** Reloads the page, which asks who this is, unless that would lose unsaved work. */
-function signedOut() {
+export function signedOut() {
   if (!connection.signedOut && dispatchEvent(new Event("beforeunload", { cancelable: true }))) location.reload();
   dropped();
   setConnection(true, true);

@@ -37,20 +37,29 @@ const messages = new ClassMessages({
 /** @type {WeakSet<EventTarget>} The fields that were typed in. The others show text that is already saved. */
 const typedIn = new WeakSet();
 
-/** @returns {string} The text typed in this page's fields, and the unsent prompts and edits. */
-function unsentText() {
-  const fields = /** @type {NodeListOf<HTMLInputElement>} */ (document.querySelectorAll("textarea, input[type=text], input:not([type])"));
+/** @type {(within?: string) => string[]} The text typed in this page's fields, or in those that match a selector, and the unsent prompts and edits. */
+function unsentTexts(within = "") {
+  const fields = /** @type {NodeListOf<HTMLInputElement>} */ (
+    document.querySelectorAll(`${within} :is(textarea, input[type=text], input:not([type]))`)
+  );
   const typed = [...fields].map((field) => typedIn.has(field) && field.value);
   const { owner, entries = [] } = store.get("drafts", {});
   const drafts = owner === state?.user ? entries.map((/** @type {any} */ [, draft]) => !draft.sent && draft.prompt) : [];
-  return [...new Set([...typed, ...drafts, ...unsentEdits().map((edit) => edit.text)].filter(Boolean))].join("\n\n");
+  return [...new Set([...typed, ...drafts, ...unsentEdits().map((edit) => edit.text)].filter(Boolean))];
 }
 
-const textFile = () => new File([unsentText()], "Unsent text.txt", { type: "text/plain" });
+/** @returns {string[]} What signing out would discard. A field outside a dialog keeps its text after saving it. */
+export function unsavedWork() {
+  const isBusy = !dispatchEvent(new Event("beforeunload", { cancelable: true }));
+  const texts = unsentTexts("dialog[open]").map((text) => `Unsent text: ${text.replace(/^(.{60}).+/su, "$1…")}`);
+  return isBusy ? [`${document.title}: still uploading or saving`, ...texts] : texts;
+}
+
+const textFile = () => new File([unsentTexts().join("\n\n")], "Unsent text.txt", { type: "text/plain" });
 
 /** @returns {Item[]} */
 function conditionItems() {
-  if (monitor?.down) return monitor.items("Download my text", unsentText() !== "" && textFile);
+  if (monitor?.down) return monitor.items("Download my text", unsentTexts().length > 0 && textFile);
   const { queue, storage, offline } = conditions,
     stillWorks = "You can still edit, save and queue jobs.";
   /** @type {Item[]} */

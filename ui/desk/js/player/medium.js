@@ -5,7 +5,6 @@ import { isWebKit, repaintLater, startOf } from "./film.js";
 import { head } from "./head.js";
 import { forLink, forgetPreview, setLinkSpeed } from "./light-preview.js";
 import { absence, retryLater } from "./outage.js";
-import { resumeIfStalled } from "./stall.js";
 import { release } from "./still.js";
 import { isPending, progressOf, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.js";
 
@@ -127,7 +126,9 @@ export class Medium {
       else if (!sound) requireSize();
       this.learn({ seconds: element.duration });
     });
-    if (navigator.userAgent.includes("Firefox")) element.onwaiting = () => resumeIfStalled(element);
+    if (navigator.userAgent.includes("Firefox")) { // Other browsers save the request.
+      import("./stall.js").then(({ resumeIfStalled }) => (element.onwaiting = () => resumeIfStalled(element)), () => {});
+    }
     this.video.onerror = () => this.unplayed();
     this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");
   }
