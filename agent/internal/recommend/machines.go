@@ -70,7 +70,7 @@ func (s *Sizing) add(t template, n int) {
 	}
 	switch {
 	case timing.Warm() == 0:
-		run = saving + scale(run-saving, 1/speed)
+		run = scale(run, 1/speed)
 	case !sameType:
 		run = saving + scale(run-saving, s.workload.timedGPU(timing).speedFor(t)/speed)
 	case timing.SecondMillis > 0:

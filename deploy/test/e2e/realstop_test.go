@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -44,7 +45,10 @@ func TestRealStopDuringSaveVideoKeepsTheModels(t *testing.T) {
 	if strings.Contains(workshop.GPU.Output(), "restarting ComfyUI") {
 		t.Error("ComfyUI was restarted")
 	}
-	t.Log(workshop.Command(t, "worker", "log", "gpu-1/0", "-n", "14"))
+	log := workshop.Command(t, "worker", "log", "gpu-1/0", "--lines=2000")
+	if !regexp.MustCompile(`Speed patches in use: .*frames`).MatchString(log) {
+		t.Errorf("the GPU's log doesn't list the speed patches:\n%s", log)
+	}
 }
 
 func hasFile(dir, suffix string) (found bool) {

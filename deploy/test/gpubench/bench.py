@@ -219,6 +219,8 @@ def main() -> None:
     options = parser.parse_args()
 
     gpu = shutil.which("nvidia-smi") is not None
+    if gpu and len(subprocess.check_output(["nvidia-smi", "--query-gpu=index", "--format=csv,noheader"]).split()) != 1:
+        parser.error("this needs a machine with one GPU, because a workshop uses them all and a plain ComfyUI uses one")
     scratch = Path(tempfile.mkdtemp(prefix="comfyume-bench-", dir=options.scratch))
     scratch.chmod(0o755)  # A workshop's ComfyUI may run as another user.
     print(f"The scratch folder is {scratch}.", file=sys.stderr)

@@ -5,7 +5,9 @@ benchmark lists further patches to leave out in SPEED_PATCHES_OFF.
 """
 
 import contextlib
+import copy
 import ctypes
+import dataclasses
 import functools
 import logging
 import os
@@ -18,8 +20,8 @@ import torch
 
 VIDEO = "comfy_api.latest._input_impl.video_types"
 COMPONENTS = "_VideoFromComponents__components"
-# glibc reuses blocks up to the first size, and keeps up to the second size of them after they are freed.
-MALLOC_OPTIONS = {"M_MMAP_THRESHOLD": (-3, 32 << 20), "M_TRIM_THRESHOLD": (-1, 256 << 20)}
+# By the variable that also sets each: glibc takes blocks up to the first size from its heap, and shrinks the heap once the second size is free.
+MALLOC_OPTIONS = {"MALLOC_MMAP_THRESHOLD_": (-3, 32 << 20), "MALLOC_TRIM_THRESHOLD_": (-1, 256 << 20)}
 
 
 def patch(owner_name: str, name: str, faster: Callable[..., Any]) -> None:
@@ -32,7 +34,7 @@ def patch(owner_name: str, name: str, faster: Callable[..., Any]) -> None:
 def reuse_memory() -> None:
     """Saving a frame allocates and frees several large tensors, whose pages glibc would request anew each time."""
     for name, (option, size) in MALLOC_OPTIONS.items():
-        if not ctypes.CDLL(None).mallopt(option, size):
+        if name not in os.environ and not ctypes.CDLL(None).mallopt(option, size):
             raise OSError(f"could not set {name}")
 
 
@@ -48,15 +50,11 @@ class ContiguousFrames(torch.Tensor):
 
 def save_contiguous_frames(save: Any, video: Any, *args: Any, **kwargs: Any) -> Any:
     """A decoder stores each colour channel separately, and such frames are slow to convert."""
-    components: Any = getattr(video, COMPONENTS, None)
-    images: Any = getattr(components, "images", None)
-    if type(images) is not torch.Tensor:
-        return save(video, *args, **kwargs)
-    components.images = images.as_subclass(ContiguousFrames)
-    try:
-        return save(video, *args, **kwargs)
-    finally:
-        components.images = images
+    with contextlib.suppress(AttributeError, TypeError):  # This ComfyUI holds its frames in another way.
+        components = getattr(video, COMPONENTS)
+        video = copy.copy(video)
+        setattr(video, COMPONENTS, dataclasses.replace(components, images=components.images.as_subclass(ContiguousFrames)))
+    return save(video, *args, **kwargs)
 
 
 def use_frame_threads(options: Any, *args: Any, **kwargs: Any) -> Any:

@@ -118,7 +118,7 @@ class SpeedPatches(unittest.TestCase):
             save(video(clip(frames=3, height=704, width=1280 - 128 * (number % 5))))
             idle.append(psutil.Process().memory_info().rss)
         print(f"idle MB after 10 and 50 saves: {max(idle[:10]) >> 20}, {max(idle[-10:]) >> 20}")
-        self.assertLess(max(idle[-10:]) - max(idle[:10]), 256 << 20)  # what glibc may keep
+        self.assertLess(max(idle[-10:]) - max(idle[:10]), 64 << 20)
 
 
 unittest.main(warnings="ignore")
