@@ -12,7 +12,8 @@ import (
 )
 
 // MemoryTaken is why a worker takes no jobs while something else holds most of its GPU's memory.
-const MemoryTaken = "GPU memory in use"
+// Scripts see this value in the reason of a job that the worker gave up.
+const MemoryTaken = "quarantine"
 
 // releaseTime is how long ComfyUI and the driver may take to release memory.
 const releaseTime = 15 * time.Second
