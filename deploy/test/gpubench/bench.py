@@ -213,7 +213,7 @@ def main() -> None:
     parser.add_argument("--scratch", type=Path, default=Path("/var/tmp"), help="where to put random models, which need up to 121 GB")
     parser.add_argument("--only", nargs="+", choices=TEMPLATES, default=list(TEMPLATES), help="the templates to run")
     parser.add_argument("--jobs", type=int, default=4, help="the number of timed jobs of each kind")
-    parser.add_argument("--without", action="append", default=[], choices=["all", *SPEED_PATCHES.split(",")], help="also run a workshop without this speed patch")
+    parser.add_argument("--without", action="append", default=[], choices=["all", *SPEED_PATCHES.split(",")], help="also run a workshop without this patch")
     parser.add_argument("--flags", action="append", default=[], help="also run a workshop whose ComfyUI has these arguments")
     parser.add_argument("--free-gb", type=float, help="leave only this much of the GPU's memory free")
     options = parser.parse_args()
