@@ -198,6 +198,7 @@ func TestEditsAreNotSentUnderAnotherSignIn(t *testing.T) {
 	f, p := openWiFiFilm(t)
 	p.Goto(f.URL + "/workshop/film") // This address belongs to whoever is signed in.
 	waitForTiles(p, 3)
+	p.WaitQuiet()
 	f.disconnect(p)
 	p.ClickOn(".film-title", 1)
 	p.Click("^Rename")
