@@ -97,6 +97,8 @@ func TestSignOutEndsEveryTabAfterAsking(t *testing.T) {
 			}
 			film.Goto(c.url + "/user001/workshop/film")
 			signOutFrom(film)
+			// A busy tab stores something after the storage has been cleared, and before it gets the message.
+			canvas.Text(`setInterval(() => { for (const end = Date.now() + 500; Date.now() < end; ); localStorage.setItem("late", Date.now()) }), ""`)
 			film.Click("^Discard and sign out$")
 			film.WaitText("You're signed out")
 			for _, tab := range []*browser.Page{canvas, uploads} {

@@ -3,7 +3,8 @@
 
 const ownerKey = "workshop.owner", // in localStorage: whose work the browser holds
   unsavedKey = "workshop.unsaved", // in sessionStorage: what the page before the sign-out page hadn't saved
-  channelName = "workshop.sign-out";
+  channelName = "workshop.sign-out",
+  busyLimit = 30_000; // milliseconds; a tab that gets a message later than this was suspended
 
 /** @typedef {{unsaved: () => string[], replaced: () => void}} Tab */
 
@@ -24,6 +25,8 @@ function storedOwner() {
 const isReplaced = () => Boolean(user) && (storedOwner() ?? user) !== user;
 
 function clearStorage() {
+  // In Chromium, clear() alone can leave this tab's latest writes if another tab clears at the same time.
+  for (const key of Object.keys(localStorage)) localStorage.removeItem(key);
   localStorage.clear();
   sessionStorage.clear();
   indexedDB.deleteDatabase("comfy-workflow-drafts"); // Frontend 1.62 keeps unsaved workflows there.
@@ -57,6 +60,15 @@ export function endTab() {
 }
 
 /**
+ * Ends this tab, and deletes what it stored between the sign-out and hearing of it.
+ * @param {number} time When the browser signed out.
+ */
+function followSignOut(time) {
+  endTab();
+  if (Date.now() - time < busyLimit && !isReplaced()) clearStorage();
+}
+
+/**
  * Makes this tab follow the browser's sign-in.
  * @param {Tab} page unsaved describes the work that signing out would discard. replaced is called when someone else has signed in.
  */
@@ -66,7 +78,7 @@ export function followSignIn(page) {
   guardStorage();
   const channel = new BroadcastChannel(channelName);
   channel.onmessage = ({ data }) => {
-    if (data.signedOut) endTab();
+    if (data.signedOutAt) followSignOut(data.signedOutAt);
     else if (data.asking) channel.postMessage({ unsaved: tab.unsaved() });
   };
   addEventListener("storage", () => isReplaced() && tab.replaced());
@@ -127,6 +139,6 @@ export function listUnsavedWork() {
 
 /** For the page after signing out. Browsers ignore Clear-Site-Data over plain HTTP. */
 export function endAllTabs() {
-  new BroadcastChannel(channelName).postMessage({ signedOut: true });
+  new BroadcastChannel(channelName).postMessage({ signedOutAt: Date.now() });
   clearStorage();
 }
