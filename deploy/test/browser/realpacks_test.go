@@ -42,7 +42,7 @@ func TestRealPacksInThePage(t *testing.T) {
 		t.Errorf("the workshop differs from a plain ComfyUI (-plain +workshop):\n%s", diff)
 	}
 	for name, want := range map[string]string{
-		"rgthree scripts": "53", "rgthree node types": "37", "KJNodes extensions": "26",
+		"rgthree scripts": "54", "rgthree node types": "37", "KJNodes extensions": "26",
 		"Custom-Scripts style sheets": "200 200 200 200", "static files": "200 200 200 200",
 		"upload buttons": "clip.mp4 second.mp4 plates voice.wav", "result": "plays 128x64",
 		"video preview": "plays 128x64", "folder preview": "plays 128x64", "path preview": "plays 128x64", "frame count": "24",
