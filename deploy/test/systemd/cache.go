@@ -43,6 +43,7 @@ func prepareCache(t testing.TB, o Options) {
 	if o.R2 {
 		s3test.Start(t).Kill() // This builds it.
 	}
+	output(t, exec.Command("go", "mod", "download")) // install.sh also builds for platforms whose modules no test has needed.
 	layers := []string{"base", "packages"}
 	if o.VMs {
 		layers = append(layers, "vm")
