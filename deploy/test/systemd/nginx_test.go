@@ -334,6 +334,8 @@ func checkRentingWaitsForTheAddress(t *testing.T, n *systemd.Network, m *systemd
 	steps := m.Run(t, "COMFYUME_VERDA_CLIENT_ID="+verdamock.ClientID+" COMFYUME_VERDA_CLIENT_SECRET="+verdamock.ClientSecret+" comfyume-agent install --templates=/srv/templates")
 	m.Run(t, "comfyume-agent rent on --budget='20 EUR' --max=1 --types=1H100.80S.30V")
 	board := openDashboard(t)
+	board.WaitText("Set up your course")
+	board.Click("^Plan$")
 	try := func(name, text, button string) {
 		board.Click("^Rehearse$")
 		board.WaitText(text)
