@@ -292,6 +292,9 @@ func (ud *Store) Read(c *web.Call) {
 		return
 	}
 	ud.OpenHandout(c, path)
+	if l, ok := ud.lentAt(c.User, path); ok && l.handout == nil && !l.theirs {
+		c.Response.Header.Set("Workshop-Template", "true") // ComfyUI's page opens it as unsaved work.
+	}
 	c.SetContentType(documentType(path))
 	if path != userCSS {
 		c.Response.Header.Set(fasthttp.HeaderContentDisposition, "attachment")
@@ -336,10 +339,14 @@ func documentType(path string) string {
 	return "application/octet-stream"
 }
 
-// PutUserdata is POST /userdata/{file}?overwrite=&full_info=.
+// PutUserdata is POST /userdata/{file}?overwrite=&full_info=&if_checksum=.
 func (ud *Store) PutUserdata(c *web.Call) {
 	path, ok := docPath(c, "file")
 	if !ok {
+		return
+	}
+	if args := c.QueryArgs(); args.Has("if_checksum") {
+		ud.answerDoc(c, ud.putIfUnchanged(c, path, string(args.Peek("if_checksum"))), path)
 		return
 	}
 	overwrite := string(c.QueryArgs().Peek("overwrite")) != "false"

@@ -1,6 +1,7 @@
 package userdata_test
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -83,5 +84,27 @@ func TestValidSettingsOverridePresets(t *testing.T) {
 		if got := setting(u, "GET /", "").Serve(s.Setting, 200); got != want {
 			t.Errorf("%s has %s", u, got)
 		}
+	}
+}
+
+func TestConditionalSaveReplacesOnlyTheVersionThatWasRead(t *testing.T) {
+	large := strings.Repeat("x", files.MaxInline+1)
+	for _, first := range []string{"one", large} {
+		_, s := newStore(t)
+		save := func(name, base, body string, status int) {
+			t.Helper()
+			request(t, fmt.Sprint("POST /?if_checksum=", userdata.Checksum([]byte(base))), name, body).Serve(s.PutUserdata, status)
+		}
+		save("Pier.json", "deleted meanwhile", first, 200)
+		save("Pier.json", "another version", "two", 409)
+		save("Rain.json", "another version", "two", 409)
+		wantWorkflows(t, s, "ann", map[string]string{"Pier.json": first, "Rain.json": template})
+		save("Pier.json", first, "two", 200)
+		save("Pier.json", first, "two", 200) // The first answer was lost.
+		save("Pier.json", first, "three", 409)
+		save("Pier.json", "two", "", 400)
+		request(t, "POST /?if_checksum=", "Pier.json", "three").Serve(s.PutUserdata, 400)
+		request(t, "POST /", "Rain.json", "from a program").Serve(s.PutUserdata, 200)
+		wantWorkflows(t, s, "ann", map[string]string{"Pier.json": "two", "Rain.json": "from a program"})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"hash/fnv"
 	"maps"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/savedfile"
 	"github.com/ahelme/comfyume/roles/internal/stages"
@@ -40,8 +40,7 @@ type CanvasRun struct {
 
 // lastCanvasRun returns what the caller's canvas last sent for a saved workflow as it is now, or nil.
 func (s *Service) lastCanvasRun(c *web.Call, src *source, raw []byte) *takes.Draft {
-	sum := fnv.New32a()
-	_, _ = sum.Write(raw)
+	sum := userdata.Checksum(raw)
 	doc, _ := savedfile.Parse(raw)
 	for _, j := range s.jobsNotFromFilm(c.User) {
 		run, _ := s.CanvasRuns.Load(cmp.Or(j.History, templates.Checksum(j.Body)), func() (run CanvasRun, size int, _ error) {
@@ -51,7 +50,7 @@ func (s *Service) lastCanvasRun(c *web.Call, src *source, raw []byte) *takes.Dra
 			}
 			return run, 0, err
 		})
-		if run.version == "" || run.version != src.runVersion && run.checksum != sum.Sum32() {
+		if run.version == "" || run.version != src.runVersion && run.checksum != sum {
 			continue
 		}
 		entry, readErr := s.Submissions.History.Entry(c, &j)
