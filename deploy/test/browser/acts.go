@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
@@ -166,6 +168,7 @@ func (p *Page) ActiveWorkflow() Workflow {
 }
 
 // OpenWorkflow opens a workflow of the user's by its path below workflows/, by clicking it in the Workflows side bar.
+// A template opens as an unsaved copy with a number after its name.
 func (p *Page) OpenWorkflow(path string) {
 	p.t.Helper()
 	p.showSidebar("workflows")
@@ -184,8 +187,13 @@ func (p *Page) OpenWorkflow(path string) {
 		text := look[string](p, "find the workflow in the side bar", find)
 		return text != "" && json.Unmarshal([]byte(text), &at) == nil && len(at) == 2
 	})
+	before := p.ActiveWorkflow().Path
 	p.do("click the workflow", chromedp.MouseClickXY(at[0], at[1]))
-	p.until("the workflow "+path+" to be in front", func() bool { return p.ActiveWorkflow().Path == "workflows/"+path })
+	copyPath := regexp.MustCompile(`^workflows/` + regexp.QuoteMeta(strings.TrimSuffix(path, ".json")) + ` \(\d+\)\.json$`)
+	p.until("the workflow "+path+" to be in front", func() bool {
+		w := p.ActiveWorkflow()
+		return w.Path == "workflows/"+path || w.Temporary && copyPath.MatchString(w.Path) && (w.Path != before || !w.Modified)
+	})
 }
 
 // ClickTab brings a workflow to the front that is open, by its tab at the top.

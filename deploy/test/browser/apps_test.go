@@ -42,8 +42,10 @@ func app(t *testing.T, version string) {
 	keep(p, "app-1-first-"+version)
 	runApp(t, a, p, 160)
 	keep(p, "app-2-run-"+version)
-	p.Text(`window.app.extensionManager.command.execute('Comfy.SaveWorkflow').then(() => '')`)
-	e2e.Until(t, time.Minute, "the app is saved", func() bool { return strings.Contains(userdata(t, a.Client("user001"), "postcard.app"), "160,64") })
+	pressSave(p)
+	if saved := userdata(t, a.Client("user001"), "postcard (2).app"); !strings.Contains(saved, "160,64") {
+		t.Errorf("the saved app is %s", saved)
+	}
 
 	p.Reload()
 	p.WaitAppReady()

@@ -18,7 +18,7 @@ const readyScript = `(() => {
 	const a = window.app, first = new URL(performance.getEntriesByType('navigation')[0].name).searchParams.get('template') || '';
 	const renamed = first === 'where_you_were' && !location.search; // the latest workflow opens under its own name
 	return !!(a && a.vueAppReady && a.canvas && a.graph && a.extensionManager && a.extensionManager.workflow &&
-		a.extensionManager.workflow.activeWorkflow && a.extensionManager.workflow.openWorkflows.some(w => w.path.includes(first) || renamed) &&
+		a.extensionManager.workflow.activeWorkflow && a.extensionManager.workflow.openWorkflows.some(w => w.path.includes(first.replace(/\.app$/, '')) || renamed) &&
 		document.querySelector('canvas#graph-canvas'));
 })()`
 

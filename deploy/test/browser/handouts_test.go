@@ -104,7 +104,7 @@ func handedOut(t *testing.T, version string) {
 		t.Errorf("the picture that came with it gives one of %d x %d", w, h)
 	}
 	keep(p, "handout-run-"+version)
-	p.ClickTab("first_picture")
+	p.ClickTab("first_picture (2)")
 	e2e.Until(t, time.Minute, "what was not saved is as it was", func() bool { return p.Read(place) == moved && p.ActiveWorkflow().Modified })
 	judge(t, p, version)
 	fmt.Printf("handout frontend=%s seen_ms=%d\n", version, seen.Milliseconds())

@@ -102,7 +102,7 @@ func tell(t *testing.T, p *browser.Page, version, mode, tour string) {
 // firstVisit checks that the default workflow is in front, and nothing over it.
 func firstVisit(t *testing.T, p *browser.Page) {
 	t.Helper()
-	mustShow(t, p, "workflows/first_steps.json", 3)
+	mustShow(t, p, "workflows/first_steps (2).json", 3)
 }
 
 // run queues what is open with the frontend's own button and waits for its picture.

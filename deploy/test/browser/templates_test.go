@@ -91,7 +91,7 @@ func TestWorkshopTemplatesOpenAndNameWhatIsMissing(t *testing.T) {
 			a.Client("user001").JSON(t, "GET", "/api/object_info", nil, &has)
 			p := visit(t, a, "user001", "prefix", version, nil)
 			// The one that opened on the first visit has already said what it lacks: it says so once only.
-			first := p.ActiveWorkflow().Path
+			first := strings.Replace(p.ActiveWorkflow().Path, " (2)", "", 1)
 			slices.SortStableFunc(files, func(a, b string) int {
 				return -cmp.Compare(strings.Count(first, filepath.Base(a)), strings.Count(first, filepath.Base(b)))
 			})
@@ -109,7 +109,7 @@ func openTemplate(t *testing.T, p *browser.Page, file, version string, has map[s
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.ActiveWorkflow().Path != "workflows/"+filepath.Base(file) {
+	if strings.Replace(p.ActiveWorkflow().Path, " (2)", "", 1) != "workflows/"+filepath.Base(file) {
 		p.CloseDialogs()
 		p.OpenWorkflow(filepath.Base(file))
 	}

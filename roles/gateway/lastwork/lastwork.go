@@ -69,12 +69,14 @@ func (f *Finder) Saved(c *web.Call) {
 	if f.Titles != nil {
 		title = f.Titles()(title)
 	}
+	last, isSaved := f.name(c)
 	c.Answer(struct {
 		Shot  string `json:"shot"`
 		At    int64  `json:"at"`
 		Last  string `json:"last"`
 		Title string `json:"shot_title,omitempty"`
-	}{nameOf(doc), doc.Modified, f.name(c), title})
+		Saved bool   `json:"last_saved,omitempty"` // "last" is a saved file, not a run
+	}{nameOf(doc), doc.Modified, last, title, isSaved})
 }
 
 func nameOf(doc files.Doc) string {
@@ -82,15 +84,15 @@ func nameOf(doc files.Doc) string {
 }
 
 // name returns the name of the workflow that Workflow returns, or "" if it has none.
-func (f *Finder) name(c *web.Call) string {
+func (f *Finder) name(c *web.Call) (name string, isSaved bool) {
 	row, doc := f.newest(c.User)
 	switch {
 	case row.Created <= doc.Modified || f.queued(c, &row) == nil:
-		return nameOf(doc)
+		return nameOf(doc), doc.Path != ""
 	case f.Shots == nil:
-		return ""
+		return "", false
 	}
-	return f.Shots.Of(c, c.User).Lookup(row.WorkflowID, row.Recipe.Model).Name
+	return f.Shots.Of(c, c.User).Lookup(row.WorkflowID, row.Recipe.Model).Name, false
 }
 
 // Mark changes when there is something newer.

@@ -19,14 +19,16 @@ import { ClassMessages } from "./messages.js";
 import { followInputs, inputs } from "./inputs.js";
 import { followMissingRoutes, missingRoutes } from "./missingroutes.js";
 import { followModels, models } from "./models.js";
-import { nameJobs, nameLastWork } from "./names.js";
+import { nameJobs } from "./names.js";
 import { followOpenRequests } from "./open.js";
 import { followPacks, packs } from "./packs.js";
 import { followCharges, paidCards, sendKeyWhenRequired } from "./paid.js";
 import { repeats } from "./repeats.js";
 import { followPosters, keepNewestPreview, waitForSlowPreviews } from "./posters.js";
+import { followEdits, keptVersions } from "./saves.js";
 import { claimBrowser, endTab, followSignIn } from "./shared-browser.js";
 import { followTitles } from "./titles.js";
+import { protectSavedWorkflows } from "./unsaved.js";
 import { followUploads, uploads } from "./uploads.js";
 import { followVersions, versions } from "./versions.js";
 import { follow, openJobs, waiting } from "./waiting.js";
@@ -41,7 +43,7 @@ const ended = ({ course }) => (course?.read_only ? [{
 
 const paid = (state) => paidCards(state, openJobs());
 
-const parts = [ended, models, inputs, uploads, versions, packs, missingRoutes, repeats, autoQueue, paid, waiting, pages, hand, signOut];
+const parts = [ended, keptVersions, models, inputs, uploads, versions, packs, missingRoutes, repeats, autoQueue, paid, waiting, pages, hand, signOut];
 
 const startAddress = location.href; // The frontend removes its query.
 let now = null;
@@ -102,7 +104,8 @@ followDestination();
 nameJobs();
 sendKeyWhenRequired();
 followCharges(show);
-nameLastWork();
+followEdits(show);
+protectSavedWorkflows();
 followOpenRequests();
 prepareTemplates(ask);
 

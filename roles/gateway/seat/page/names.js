@@ -5,8 +5,6 @@ import { api } from "../../scripts/api.js";
 // @ts-expect-error ComfyUI's frontend serves this module.
 import { app } from "../../scripts/app.js";
 
-const lastWork = "where_you_were"; // the template name under which the gateway serves the user's latest workflow
-
 const storageKey = `workshop.tabs ${location.pathname}`,
   maxRemembered = 50;
 const layoutKeys = new Set(["pos", "size", "order", "flags", "ds", "frontendVersion"]);
@@ -15,7 +13,25 @@ const layoutKeys = new Set(["pos", "size", "order", "flags", "ds", "frontendVers
 const asOpened = new WeakMap();
 
 const rootGraph = () => app.rootGraph ?? app.graph;
-const activeTab = () => app.extensionManager?.workflow?.activeWorkflow;
+export const workflows = () => app.extensionManager?.workflow;
+export const activeTab = () => workflows()?.activeWorkflow;
+
+/** @type {(id: string) => any} One of the frontend's stores, which exists from the first time the frontend needs it. */
+export const findStore = (id) =>
+  /** @type {any} */ (document.getElementById("vue-app"))?.__vue_app__?.config.globalProperties.$pinia?._s?.get(id);
+
+/** @type {(tab: any) => string} */
+export const nameOfTab = (tab) => tab.path.replace(/^workflows\//, "").replace(/\.json$/, "");
+
+/** @type {(title: string, n?: number) => string} Adds a number if a tab or file has the name, or if n is above 1. */
+export function freeName(title, n = 1) {
+  const name = n > 1 ? title.replace(/(\.app)?$/, ` (${n})$1`) : title;
+  return workflows().getWorkflowByPath(`workflows/${name}.json`) ? freeName(title, n + 1) : name;
+}
+
+/** @type {(text: string) => number} The gateway's userdata.Checksum. */
+export const checksum = (text) =>
+  new TextEncoder().encode(text).reduce((hash, byte) => Math.imul(hash ^ byte, 0x01000193), 0x811c9dc5) >>> 0;
 
 /** @type {(workflow: object) => string} Leaves out the layout, but not a widget with one of its names. */
 const contentOf = (workflow) =>
@@ -24,7 +40,7 @@ const contentOf = (workflow) =>
   );
 
 /** @type {<T>(work: () => T) => T | undefined} A full storage, an odd file or a node pack's error must not stop ComfyUI. */
-function attempt(work) {
+export function attempt(work) {
   try {
     return work();
   } catch {
@@ -37,6 +53,9 @@ const remembered = attempt(() => new Map(JSON.parse(localStorage.getItem(storage
 
 /** @type {(tab: any) => string | undefined} */
 export const contentOfTab = (tab) => attempt(() => contentOf(tab === activeTab() ? rootGraph().serialize() : tab.activeState));
+
+/** @type {(workflow: object, tab: any) => boolean | undefined} */
+export const matchesFile = (workflow, tab) => attempt(() => contentOf(workflow) === contentOf(JSON.parse(tab.originalContent)));
 
 const tabKey = () => `${activeTab().path} ${rootGraph().id}`;
 
@@ -61,8 +80,7 @@ export function describeTab() {
   const tab = activeTab();
   if (!tab) return undefined;
   followRename(tab);
-  const name = tab.path.replace(/^workflows\//, "").replace(/\.json$/, "");
-  return { id: rootGraph().id, hint: { name, saved: !tab.isTemporary, ...remembered.get(tabKey()) } };
+  return { id: rootGraph().id, hint: { name: nameOfTab(tab), saved: !tab.isTemporary, ...remembered.get(tabKey()) } };
 }
 
 /** @returns {number | undefined} The FNV-1a hash of the active tab's file, unless the tab has changes. Film can then reuse its prompt. */
@@ -72,7 +90,7 @@ function savedChecksum() {
   if (tab.isTemporary || !file) return undefined;
   const unchanged = asOpened.get(tab)?.file === file ? asOpened.get(tab).content : contentOf(JSON.parse(file));
   if (contentOf(rootGraph().serialize()) !== unchanged) return undefined;
-  return new TextEncoder().encode(file).reduce((hash, byte) => Math.imul(hash ^ byte, 0x01000193), 0x811c9dc5) >>> 0;
+  return checksum(file);
 }
 
 /** Adds a description of the active tab to each job that this page queues. */
@@ -82,7 +100,7 @@ export function nameJobs() {
   app.loadGraphData = async function (/** @type {any[]} */ ...args) {
     const [data, , , tab] = args,
       file = tab?.originalContent,
-      isFile = file && !tab.isTemporary && attempt(() => contentOf(data) === contentOf(JSON.parse(file))),
+      isFile = file && !tab.isTemporary && matchesFile(data, tab),
       result = await loadGraphData.apply(this, args);
     if (isFile && activeTab()?.path === tab.path) asOpened.set(activeTab(), { file, content: contentOfTab(activeTab()) });
     return result;
@@ -108,21 +126,4 @@ function withName(body) {
   } catch {
     return body; // a custom node's own request
   }
-}
-
-/** Opens the user's latest workflow under its own name, when the address asks for it. */
-export function nameLastWork() {
-  if (new URLSearchParams(location.search).get("template") !== lastWork) return;
-  const found = api
-    .fetchApi("/workshop/desk")
-    .then((r) => r.json())
-    .then(
-      (desk) => desk.last,
-      () => "",
-    );
-  const { loadGraphData } = app;
-  app.loadGraphData = async function (data, clean, restoreView, name, ...rest) {
-    const title = name === lastWork ? (await found) || "Unsaved Workflow" : name;
-    return loadGraphData.call(this, data, clean, restoreView, title, ...rest);
-  };
 }

@@ -2,7 +2,9 @@
 // ?shot=NAME one that was saved under that name.
 import { api } from "../../scripts/api.js";
 import { app } from "../../scripts/app.js";
-import { contentOfTab, rememberForTab } from "./names.js";
+import { findStore, freeName, rememberForTab } from "./names.js";
+import { readAnswer } from "./saves.js";
+import { openOnce } from "./unsaved.js";
 
 const aMoment = 250, patience = 240; // moments until the page has opened what it opens by itself
 
@@ -51,7 +53,7 @@ async function open(query, isLater) {
 
 /** Keeps the Templates dialog closed until the user does something. On a first visit, it can open after the workflow. */
 function hideTemplatesDialog() {
-  const dialogs = document.getElementById("vue-app")?.__vue_app__?.config.globalProperties.$pinia?._s?.get("dialog");
+  const dialogs = findStore("dialog");
   const timer = setInterval(() => dialogs?.closeDialog({ key: "global-workflow-template-selector" }), aMoment);
   for (const type of ["pointerdown", "keydown", "click"]) addEventListener(type, () => clearInterval(timer), { once: true, capture: true });
 }
@@ -66,31 +68,20 @@ export async function ready() {
   return app.extensionManager.workflow;
 }
 
-/** @type {Map<string, {tab: any, content: string}>} The tab of each opened take, which is reused until it is edited. */
-const takeTabs = new Map();
-
-async function openTake(id) {
-  const all = app.extensionManager.workflow, { tab, content } = takeTabs.get(id) ?? {};
-  if (content && all.openWorkflows.includes(tab) && contentOfTab(tab) === content) return all.isActive(tab) || app.loadGraphData(tab.activeState, true, true, tab);
+const openTake = (id) => openOnce(id, async () => {
   const from = `/workshop/takes/${encodeURIComponent(id)}`;
   const [{ shot, shot_id: key, n }, workflow] = await Promise.all([from, `${from}/workflow`].map(read));
   await openUnsaved(workflow, `${shot || "Unsaved Workflow"} take ${n ?? ""}`.trim());
   rememberForTab({ shot: key, film: undefined });
-  takeTabs.set(id, { tab: all.activeWorkflow, content: contentOfTab(all.activeWorkflow) });
-}
+});
 
 /** @type {(workflow: any, title: string) => Promise<void>} The tab gets a new name, because ComfyUI may replace one with the same. */
 async function openUnsaved(workflow, title) {
-  let name = title;
-  for (let n = 2; app.extensionManager.workflow.getWorkflowByPath(`workflows/${name}.json`); n++) name = `${title} (${n})`;
+  const name = freeName(title);
   await (workflow.nodes ? app.loadGraphData(workflow, true, true, name) : app.loadApiJson(workflow, name));
 }
 
-async function read(path) {
-  const answer = await api.fetchApi(path), said = await answer.json().catch(() => ({}));
-  if (!answer.ok) throw new Error(said.error?.message ?? `The request failed (HTTP ${answer.status}).`);
-  return said;
-}
+const read = (path) => api.fetchApi(path).then(readAnswer);
 
 async function openShot(all, name) {
   const path = `workflows/${name}.json`;

@@ -3,19 +3,14 @@
 // If a frontend has no such store, the file names stay.
 // @ts-expect-error ComfyUI's frontend serves this module.
 import { api } from "../../scripts/api.js";
+import { findStore } from "./names.js";
 
 /** @type {Map<string, string>} By template name. */
 let titles = new Map();
 let watching = false;
 
-/** @returns {any} The store, which exists from the first time the frontend needs its templates. */
-function findStore() {
-  const root = /** @type {any} */ (document.getElementById("vue-app"));
-  return root?.__vue_app__?.config.globalProperties.$pinia?._s?.get("workflowTemplates");
-}
-
 function applyTitles() {
-  const store = findStore();
+  const store = findStore("workflowTemplates");
   if (!store) return;
   if (!watching) {
     watching = true;

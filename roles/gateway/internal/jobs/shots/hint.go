@@ -46,7 +46,7 @@ func Pin(extra *rawjson.Object, key string) {
 
 var (
 	// tabSuffix matches what is appended to the title of a reopened take and of a second tab with the same name.
-	tabSuffix = regexp.MustCompile(`( take \d+)?( \(\d+\))?$`)
+	tabSuffix = regexp.MustCompile(`( take \d+)?( \(\d+\))?(\.app)?$`)
 	// placeholder matches the titles of tabs whose workflow has no name.
 	placeholder = regexp.MustCompile(`^(Unsaved Workflow( take)?|Not saved( take)?|where_you_were)$`)
 )
@@ -57,7 +57,7 @@ func (h Hint) workflowName() string {
 	if h.Saved {
 		return name
 	}
-	name = tabSuffix.ReplaceAllString(name, "")
+	name = tabSuffix.ReplaceAllString(name, "$3")
 	if placeholder.MatchString(name) {
 		return ""
 	}

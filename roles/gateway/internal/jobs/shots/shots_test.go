@@ -93,6 +93,8 @@ func TestAssign(t *testing.T) {
 		"reopened with a new id":     {graph("fresh", "", ""), `{"name":"Shot 2 take 4"}`, "own::copy:20", "Shot 2"},
 		"renamed in another tab":     {dawn, `{"name":"Old name","saved":true}`, "own", "Shot 1"},
 		"official template":          {dawn, `{"name":"video_wan"}`, "own::name:video_wan", "video_wan"},
+		"unsaved copy of a template": {graph("t9", "edited", "9b.safetensors"), `{"name":"flux_9b (2)"}`, "t9", "flux_9b"},
+		"unsaved copy of an app":     {dawn, `{"name":"card (2).app"}`, "own::name:card.app", "card.app"},
 		"unnamed tab":                {graph("new", "", ""), `{"name":"Unsaved Workflow (3)"}`, "new", ""},
 		"take of an unnamed tab":     {graph("new", "", ""), `{"name":"Not saved take 2"}`, "new", ""},
 		"repeated job":               {dawn, `{"shot":"own::copy:20"}`, "own::copy:20", "Shot 2"},
