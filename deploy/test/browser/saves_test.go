@@ -221,7 +221,7 @@ func TestEarlierRunOpensAsUnsavedWork(t *testing.T) {
 		p.Goto("about:blank")
 
 		p = openInNewBrowser(t, a, version)
-		becomes(t, p, canvasPrefix, "ONE")
+		wantTab(t, p, "harbour (2)", "ONE", true)
 		pressSave(p)
 		wantSaved(t, a, map[string]string{"harbour": "TWO", "harbour (2)": "ONE"})
 	})

@@ -47,7 +47,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 					t.Fatalf("after running %+v the takes are %+v, want %q", p.ActiveWorkflow(), made.Takes, want)
 				}
 			}
-			const rooftop = "workflows/Shot 3 rooftop.json"
+			const rooftop = "workflows/Shot 3 rooftop (2).json" // The last run differs from the saved file.
 
 			t.Run("first browser", func(t *testing.T) {
 				p := visit(t, a, "user001", "prefix", version, nil)
@@ -66,11 +66,12 @@ func TestShotsFollowTheTabName(t *testing.T) {
 
 			t.Run("second browser", func(t *testing.T) {
 				p := visit(t, a, "user001", "prefix", version, nil)
-				e2e.Until(t, time.Minute, "the saved workflow", func() bool { return p.ActiveWorkflow().Path == rooftop })
+				e2e.Until(t, time.Minute, "the last run", func() bool { return p.ActiveWorkflow().Path == rooftop })
 				keep(p, "shots-second-browser-"+version)
-				if got := p.ActiveWorkflow(); got.Temporary || len(p.Nodes()) != 3 {
+				if got := p.ActiveWorkflow(); !got.Temporary || len(p.Nodes()) != 3 {
 					t.Errorf("the tab is %+v with the nodes %+v", got, p.Nodes())
 				}
+				run(t, p, "Shot 3 rooftop #2", "Shot 3 rooftop #1", "video_wan #2", "video_wan #1")
 			})
 
 			t.Run("look", func(t *testing.T) {

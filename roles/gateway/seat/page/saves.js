@@ -6,8 +6,11 @@ import { activeTab, attempt, checksum, findStore, freeName, nameOfTab, workflows
 const basesKey = `workshop.bases ${location.pathname}`,
   maxNames = 100;
 
-/** @type {WeakSet<object>} The change trackers of the tabs that this page has shown. Closing a tab discards its tracker. */
-const shown = new WeakSet();
+/**
+ * The tabs that this page has shown, each with the checksums that it has sent. Closing a tab discards its key, the change tracker.
+ * @type {WeakMap<object, Set<number>>}
+ */
+const shown = new WeakMap();
 
 /** @type {Map<string, string>} The name of the user's version, by the name of the file that it didn't replace. */
 const kept = new Map();
@@ -25,17 +28,18 @@ export const wasShown = (tab) => shown.has(tab?.changeTracker);
 /** @type {(tab: any) => boolean} Whether the edits restored into a tab may be based on another version than its file. */
 export const isOutdated = (tab) => !wasShown(tab) && readBases()[tab.path] !== checksum(tab.originalContent);
 
+/** @type {(path: string, base: number) => void} */
+const writeBase = (path, base) => attempt(() => localStorage.setItem(basesKey, JSON.stringify({ ...readBases(), [path]: base })));
+
 /** @param {any} tab */
 function recordBase(tab) {
-  if (!wasShown(tab)) return;
-  const base = tab.isTemporary ? Number(tab.isModified) : checksum(tab.originalContent);
-  attempt(() => localStorage.setItem(basesKey, JSON.stringify({ ...readBases(), [tab.path]: base })));
+  if (wasShown(tab)) writeBase(tab.path, tab.isTemporary ? Number(tab.isModified) : checksum(tab.originalContent));
 }
 
-/** @param {any} tab The tab that has just been opened. */
+/** @param {any} tab The tab that has just been opened or edited. */
 export function markShown(tab) {
   if (!tab?.changeTracker) return;
-  shown.add(tab.changeTracker);
+  if (!wasShown(tab)) shown.set(tab.changeTracker, new Set());
   recordBase(tab);
   const file = Object.getPrototypeOf(tab.constructor.prototype); // The frontend doesn't export its classes.
   if (tab.path.startsWith("workflows/") && !Object.hasOwn(file, "stockSave")) Object.assign(file, { stockSave: file.save, save });
@@ -51,15 +55,19 @@ export function reportBothKept(name, copy) {
 async function save(options) {
   if (!this.changeTracker || !this.path.startsWith("workflows/")) return this.stockSave(options);
   const name = nameOfTab(this),
-    body = this.content;
+    body = this.content,
+    sent = shown.get(this.changeTracker)?.add(checksum(body));
+  let base = this.isTemporary || (this.isModified && isOutdated(this)) ? 0 : checksum(this.originalContent);
   for (let n = 0; ; n++) {
     const { path } = this,
-      base = this.isTemporary || (this.isModified && isOutdated(this)) ? 0 : checksum(this.originalContent),
       response = await api.fetchApi(`/userdata/${encodeURIComponent(path)}?full_info=true&if_checksum=${base}`, { method: "POST", body });
     if (response.status !== 409 || n === maxNames) {
       const { modified, size } = await readAnswer(response);
       return Object.assign(this, { lastModified: modified, size, originalContent: body });
     }
+    base = checksum(await (await api.getUserData(path)).text());
+    if (sent?.has(base)) continue; // This tab saved that version, but didn't get the answer.
+    base = 0;
     this.size = -1; // This makes the tab unsaved work, so renaming it doesn't move the file.
     await workflows().renameWorkflow(this, `workflows/${freeName(name, 2)}.json`);
     workflows().attachWorkflow(new this.constructor({ path, modified: Date.now(), size: 0 }));
@@ -77,10 +85,14 @@ export async function readAnswer(response) {
 /** @param {() => void} onChange Called when there is a new notice. */
 export function followEdits(onChange) {
   changed = onChange;
-  api.addEventListener("graphChanged", () => recordBase(activeTab()));
+  api.addEventListener("graphChanged", () => markShown(activeTab()));
   const drafts = findStore("workflowDraftV2");
   if (!drafts) return; // Frontend 1.37 stores only the active tab.
-  const { getDraft, saveDraft } = drafts;
+  const { getDraft, moveDraft, saveDraft } = drafts;
+  drafts.moveDraft = (/** @type {string} */ from, /** @type {string} */ to, /** @type {unknown[]} */ ...rest) => {
+    writeBase(to, readBases()[from]);
+    return moveDraft(from, to, ...rest);
+  };
   drafts.saveDraft = (/** @type {string} */ path, /** @type {unknown[]} */ ...rest) => {
     recordBase(workflows().getWorkflowByPath(path));
     return saveDraft(path, ...rest);

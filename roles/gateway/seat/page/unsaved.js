@@ -55,7 +55,7 @@ async function chooseTab(data, target, options, load) {
 
 export function protectSavedWorkflows() {
   const { getUserData } = api,
-    { loadGraphData } = app;
+    { loadApiJson, loadGraphData } = app;
   const wantsLastWork = new URLSearchParams(location.search).get("template") === lastWork,
     desk =
       wantsLastWork &&
@@ -67,6 +67,9 @@ export function protectSavedWorkflows() {
     const response = await getUserData.call(this, path, ...rest);
     isTemplate.set(path, response.headers.has("Workshop-Template"));
     return response;
+  };
+  app.loadApiJson = function (/** @type {any[]} */ ...[prompt, name, ...rest]) {
+    return loadApiJson.call(this, prompt, name && freeName(name.replace(/\.json$/, "")), ...rest);
   };
   app.loadGraphData = async function (/** @type {any[]} */ ...[data, clean, restoreView, target, options]) {
     if (target === lastWork) [data, target] = await findLastWork(data, await desk);
