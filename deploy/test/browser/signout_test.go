@@ -139,7 +139,7 @@ func TestSignOutAsksAboutThePageItCameFrom(t *testing.T) {
 	p.WaitText("Unsent text: Unsent fog")
 	p.Click("^Discard and sign out$")
 	p.WaitText("You're signed out")
-	p.Text(`history.go(-2), ""`)
+	p.Text(`setTimeout(() => history.go(-2), 200), ""`) // The script must return before its page is left.
 	waitForSignInPage(p)
 }
 
