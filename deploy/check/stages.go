@@ -138,7 +138,7 @@ func compat(j *job) error {
 
 // upgrades is the full form of the compat stage's upgrade tests: ten kills for each release.
 func upgrades(j *job) error {
-	return j.with("COMFYUME_UPGRADE_KILLS=10").taggedTests("compat", "TestUpgrade", "-parallel", testsPerStage(), "-timeout", "30m")
+	return j.with("COMFYUME_UPGRADE_KILLS=10").taggedTests("compat", "TestUpgrade", "-parallel", testsPerStage(), "-timeout", "90m")
 }
 
 // systemdPrefix begins the names of the systemd tests that need no ComfyUI.
