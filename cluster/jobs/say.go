@@ -230,3 +230,6 @@ func (r Reason) WithWorkerName(id cluster.WorkerID, name string) Reason {
 }
 
 func (r Reason) clip() Reason { return Reason(cluster.Clip(string(r), maxFailure)) }
+
+// RehearsalActor is named in the reason of a test job that was cancelled automatically.
+const RehearsalActor = "the rehearsal"

@@ -122,6 +122,22 @@ func TestAPaidJobThatStaffStoppedSaysItMayBeCharged(t *testing.T) {
 	}
 }
 
+func TestAWaitingJobThatStaffCancelledIsListed(t *testing.T) {
+	w := openPaid(t)
+	for i, by := range []string{string(ann), jobs.RehearsalActor, "admin"} {
+		id := fmt.Sprint("job", i)
+		w.post(ann, "/prompt", promptBody(id, paidGraph, annsKey)).want(t, 200)
+		w.do(&jobs.Cancel{IDs: []jobs.ID{{User: ann, Prompt: id}}, Reason: jobs.Because(jobs.WhyCancelled, by)})
+	}
+	if got := w.paidFailures(); len(got) != 1 || got[0].Reason != "The job was cancelled by admin." || got[0].MayBeCharged {
+		t.Errorf("the failures are %+v", got)
+	}
+	w.post(ann, "/workshop/failures/dismiss", `{"ids":["job2"]}`).want(t, 200)
+	if got := w.paidFailures(); len(got) != 0 {
+		t.Errorf("after Dismiss, the failures are %+v", got)
+	}
+}
+
 func TestAPaidTakeHasAPriceBeforeItRunsAgain(t *testing.T) {
 	w := openPaid(t)
 	take := w.makeTake("made", paidGraph, annsKey)

@@ -180,7 +180,7 @@ func (d *Desk) advanceRun(ctx context.Context, t operations.Table, r *operations
 }
 
 // Actor is who acts, in the audit and at a cancelled job.
-const Actor = "the rehearsal"
+const Actor = jobs.RehearsalActor
 
 const prefix = "rehearsal-" // of its jobs' ids
 

@@ -231,6 +231,8 @@ func TestClearingTheQueueCancelsRendersThatWaitForAnEarlierShot(t *testing.T) {
 			board.WaitText("This also cancels 1 full render")
 			look(t, board, "queue-followers")
 			confirm(t, board)
+			film.WaitText("Removed from the queue")
+			clickInView(film, `[data-job=failed] [aria-label^="Dismiss"]`)
 		},
 		func() {
 			chooseFilmAction(film, "Cancel all waiting")

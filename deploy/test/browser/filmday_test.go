@@ -96,6 +96,16 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 	p.When(`!document.querySelector("[data-job]")`)
 	see("idle")
 
+	steer("queue", "pause")
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(0, 256, 60, 1000), "prompt_id": "0f8fad5b-d9cb-469f-a165-70867728950e"}, nil)
+	steer("job", "cancel", "0f8fad5b")
+	p.WaitText("Removed from the queue")
+	p.WaitText("The job was cancelled by")
+	see("cancelled")
+	clickInView(p, `[data-job=failed] [aria-label^="Dismiss"]`)
+	p.When(`!document.querySelector("[data-job]")`)
+	steer("queue", "resume")
+
 	p.Click("^Raise hand$")
 	p.WaitText("What do you need help with?")
 	see("hand")
@@ -122,4 +132,7 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 	p.Reload()
 	inboxShows(t, p, "Your storage is almost full", "B. Free up space")
 	see("full")
+	steer("queue", "quota", "user001", fmt.Sprintf("--disk=%dB", room.Used-1))
+	p.Reload()
+	inboxShows(t, p, "Your storage is full")
 }

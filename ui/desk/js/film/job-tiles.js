@@ -221,12 +221,20 @@ export const dismissFailures = (ids) =>
   saveEdit("failures/dismiss", { ids }, (view) => (view.failures = view.failures.filter((job) => !ids.includes(job.prompt_id))));
 
 /** @type {(job: any, failures: any[], title: string, bar: PromptBar) => HTMLElement} The failures have this job's cause. */
-function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected, paid }, failures, title, bar) {
+function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected, paid, removed }, failures, title, bar) {
   const all = failures.map((failure) => failure.prompt_id).reverse();
   const dismiss = (/** @type {string[]} */ ids) => {
     const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
     act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo)));
   };
+  const close = closeButton(`Dismiss ${title}`, () => dismiss(removed ? all : [id]));
+  if (removed)
+    return el(
+      "div.tile",
+      { "data-job": "failed", role: "status" },
+      note("Removed from the queue", reason, [reason]),
+      el("p", el("b.cut", title), close),
+    );
   const retry = async (/** @type {string[]} */ ids) => {
     if (await bar.editIfOutdated(failures.filter((failure) => ids.includes(failure.prompt_id)))) return;
     const sources = ids.map((job) => ({ job }));
@@ -251,7 +259,7 @@ function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_reje
         press: () => bar.editFailed(failures),
       }),
       button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: () => act(retry([id])) }),
-      closeButton(`Dismiss ${title}`, () => dismiss([id])),
+      close,
     ),
   );
 }
@@ -304,7 +312,7 @@ function following({ id, take, why, stalled, tonight }) {
  */
 export function jobTiles({ id, jobs, failures, tonight, title }, bar) {
   const name = (/** @type {any} */ job) => (!id && job.title) || title; // Jobs without a workflow share a row.
-  const cause = (/** @type {any} */ job) => name(job) + job.reason + job.detail,
+  const cause = (/** @type {any} */ job) => name(job) + job.reason + job.detail + job.removed,
     batch = (/** @type {any} */ job) => jobs.filter((other) => job.batch && other.batch === job.batch && other.state !== "running"),
     byCause = Map.groupBy(failures, cause);
   /** @type {(key: string, data: unknown, draw: () => HTMLElement) => [string, object, () => HTMLElement]} */

@@ -117,11 +117,12 @@ function conditionItems() {
   } else if (queue?.class_ended)
     items.push({ key: "gpu", blocking: true, label: "Class ended", lead: "Class has ended.", text: queue.next_class ?? "" });
   if (storage?.limit && storage.used > nearlyFull * storage.limit) {
+    const isFull = storage.used >= storage.limit;
     items.push({
       key: "storage",
       blocking: true,
-      label: "Storage low",
-      lead: "Your storage is almost full:",
+      label: isFull ? "Storage full" : "Storage low",
+      lead: isFull ? "Your storage is full:" : "Your storage is almost full:",
       text: `${size(storage.used)} of ${size(storage.limit)}.`,
       buttons: [{ words: "Free up space", href: "files" }],
     });

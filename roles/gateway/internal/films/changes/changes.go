@@ -42,7 +42,7 @@ func (d *Detector) Versions(u cluster.User) map[string]uint64 {
 			queue += d.hash(row{j.ID.Prompt, j.Title, j.Order, [2]bool{jobview.Executing(&j), j.State == jobs.Held}})
 		}
 		for _, j := range t.Ended(u) {
-			if jobview.Failed(j) && !j.Hidden {
+			if jobview.EndedUnexpectedly(j) {
 				failures += d.hash(row{j.EndNumber, j.Title})
 			}
 		}

@@ -40,8 +40,3 @@ func (h *Handler) comfyUIVersion(id cluster.WorkerID) (version string) {
 	})
 	return version
 }
-
-// paidJobStoppedByStaff reports whether a job's owner may have paid for nothing without knowing it.
-func paidJobStoppedByStaff(j *jobs.Job) bool {
-	return j.State == jobs.Cancelled && j.MayBeCharged() && j.Reason.Is(jobs.WhyCancelled) && j.Reason != jobs.Because(jobs.WhyCancelled, j.ID.User)
-}

@@ -43,6 +43,8 @@ type failure struct {
 	// FromSaved reports that Film made the job from a saved workflow, which may have changed since, and not from a take.
 	FromSaved bool `json:"from_saved,omitempty"`
 	Paid      bool `json:"paid,omitempty"` // a retry may cost money
+	// Removed reports that the job was cancelled before it started. Its prompt is gone, so it can't be retried.
+	Removed bool `json:"removed,omitempty"`
 	explanation
 }
 
@@ -56,7 +58,7 @@ func (h *Handler) List(c *web.Call) {
 			j = redact.Job(c, h.Jobs, j)
 			origin := j.Recipe.Provenance
 			fromSaved := strings.HasPrefix(origin.Template, "workflows/") && origin.VariedFrom == "" && origin.FinalOf == ""
-			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, fromSaved, j.APINodes, explain(jobview.Failure(&j), &j, charged)})
+			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, fromSaved, j.APINodes, j.Hidden, explain(jobview.Failure(&j), &j, charged)})
 		}
 	}
 	c.Answer(map[string]any{"failures": list})
@@ -144,7 +146,7 @@ func (h *Handler) find(u cluster.User, prompt string) (jobs.ID, error) {
 func (h *Handler) failed(u cluster.User) (out []jobs.Job) {
 	h.Tables.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {
-			if !jobview.Failed(j) && !paidJobStoppedByStaff(j) || j.Hidden || j.Priority == jobs.Overnight {
+			if !jobview.EndedUnexpectedly(j) || j.Priority == jobs.Overnight {
 				continue
 			}
 			if row, ok := t.Job(j.ID); ok {
