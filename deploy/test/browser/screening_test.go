@@ -95,7 +95,7 @@ func TestProjector(t *testing.T) {
 	}
 	p.Type("lll")
 	p.WaitText("This take can't be played here.")
-	p.Type(kb.PageDown)
+	p.Type(kb.ArrowRight)
 	becomes("the still is shown", `document.querySelector(".medium:not([hidden]) img")?.naturalWidth`)
 	ann.JSON(t, "POST", "/workshop/shared/"+playlist[2]+"/withdraw", struct{}{}, nil)
 	p.WaitText("The end")

@@ -50,7 +50,7 @@ export class Screening {
       continuous: true,
       toggle: () => this.#toggle(),
       onChange: () => this.#draw(),
-      shortcuts: () => [["↑ ↓", "Previous or next take. Page Up and Page Down work too."]],
+      shortcuts: () => [["↑ ↓", "Previous or next take. Page Up and Page Down work too, as do ← and → unless a video is paused."]],
     });
     this.viewer.film.onEnd = () => this.#finished();
     this.card = el("div.title-card", { "aria-live": "polite" });
@@ -265,8 +265,11 @@ export class Screening {
 
   /** @param {KeyboardEvent} e */
   #key(e) {
-    const by = { ArrowUp: -1, PageUp: -1, ArrowDown: 1, PageDown: 1 }[e.key];
-    if (!by || e.target === this.viewer.volume) {
+    const { film } = this.viewer,
+      by = { ArrowUp: -1, PageUp: -1, ArrowLeft: -1, ArrowDown: 1, PageDown: 1, ArrowRight: 1 }[e.key],
+      isPaused = this.#phase === "clip" && film.lead && !film.playing,
+      stepsFrame = isPaused && (e.key === "ArrowLeft" || (e.key === "ArrowRight" && film.frame < film.frames - 1));
+    if (!by || stepsFrame || e.altKey || e.metaKey || e.target === this.viewer.volume) {
       this.viewer.key(e);
       return;
     }
