@@ -45,7 +45,7 @@ func Unstage(v View, staged []Staged, front bool) (out []jobs.Requeue) {
 		p.running-- // it counts itself
 		p.sprinted--
 		switch {
-		case v.Paused.Why != "", r.keeps(&p, &j) != "", r.holds(&j, s.Worker) != "":
+		case v.Paused.All, v.Paused.Why != "", r.keeps(&p, &j) != "", r.holds(&j, s.Worker) != "":
 			out = append(out, jobs.Requeue{Lease: s.Lease, Reason: jobs.Because(jobs.WhyHeldUp)}) // its turn says by what
 		case !v.takes(s.Claim):
 			out = append(out, jobs.Requeue{Lease: s.Lease, Reason: jobs.Because(jobs.WhyWorkerPaused)})

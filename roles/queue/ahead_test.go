@@ -119,6 +119,9 @@ func TestWhatWasGivenAheadIsTakenBack(t *testing.T) {
 				p.pass(time.Second)
 				p.verdict(b, jobs.Lost)
 				p.verdict(a, jobs.Go)
+				if reason := p.row("p2").Reason; reason.Is(jobs.WhyWorkerPaused) != (name == "drained") {
+					t.Errorf("the job says %q", reason.Say())
+				}
 				ahead := p.claimHolding("a", a)
 				p.pass(time.Second)
 				ahead.waits()

@@ -91,9 +91,15 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 		c.Idle[charge.Currency] = max(0, c.Idle[charge.Currency]-charge.Cost)
 	}
 	d.People(func(t *people.Table) {
+		namesakes := map[string]int{}
+		for _, person := range t.People() {
+			namesakes[person.Called()]++
+		}
 		for name, line := range users {
 			person, _ := t.Person(cluster.User(name))
-			line.Name = cmp.Or(person.Title, name)
+			if line.Name = cmp.Or(person.Title, name); namesakes[line.Name] > 1 {
+				line.Name += " (" + name + ")"
+			}
 		}
 	})
 	c.Machines, c.Days, c.People = machines.sorted(), days.sorted(), users.sorted()

@@ -72,6 +72,7 @@ export function classState(view, now, quiet) {
     return is("paused", "Stopped: queue paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
   }
   if (stop?.code === "between-classes") return betweenClasses(stopped(), view.classroom?.dailies, now);
+  if (stop?.cause === "people-held") return { ...stopped(), kind: "running", loud: false, words: upper(stop.short) }; // Everyone else's jobs still start.
   if (stop && stop.cause !== "no-gpu") return stopped();
   if (stop?.next_step) return is("setup", "Setting up", `${summary(stop)} ${stop.advice}`);
   if (!participants(view).length) return is("empty", "Almost ready", "Add participants to get started.");

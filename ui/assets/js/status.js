@@ -17,6 +17,12 @@ export const jobsOf = (view, name) => view.queue.filter((j) => j.user === name);
  */
 export const participants = (view) => view.people.filter((p) => !p.instructor);
 
+/** @type {(view: { people: object[] }, username: string) => string} The display name, with the username if someone else has the same one. */
+export function fullName(view, username) {
+  const { title } = personOf(view, username);
+  return view.people.some((p) => p.name !== username && p.title === title) ? `${title} (${username})` : title;
+}
+
 /**
  * The shortest name that identifies a person: the first name, the full name, or that with the username.
  * @param {{ people: object[] }} view
@@ -26,8 +32,7 @@ export const participants = (view) => view.people.filter((p) => !p.instructor);
 export function shortName(view, username) {
   const { title } = personOf(view, username);
   const namesakes = view.people.filter((p) => p.name !== username && first(p.title).toLowerCase() === first(title).toLowerCase());
-  if (!namesakes.length) return first(title);
-  return namesakes.some((p) => p.title === title) ? `${title} (${username})` : title;
+  return namesakes.length ? fullName(view, username) : first(title);
 }
 
 export const waits = (j) => j.position > 0;

@@ -4,6 +4,7 @@ import { button } from "../parts/button.js";
 import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { qrPicture } from "../qr.js";
+import { participants } from "../status.js";
 import { view } from "../store.js";
 import { count, day, clock } from "../words.js";
 import { ask, call, operation } from "./do.js";
@@ -52,13 +53,13 @@ export function showCards(all) {
 
 /** cards makes new passwords for some, or for everybody, after a question: the old ones end. */
 export const cards = operation("people.cards", (names) => {
-  const users = names ?? view.people.filter((p) => !p.disabled).map((p) => p.name);
+  const users = names ?? participants(view).filter((p) => !p.disabled).map((p) => p.name);
   const whose = users.length === 1 ? call(users[0]) : count(users.length, "person", "people");
   dialog({
     title: users.length === 1 ? `Create a new sign-in card for ${whose}?` : `Create new sign-in cards for ${whose}?`, yes: users.length === 1 ? "Reset password" : "Reset passwords",
     body: el("p", users.length === 1
-      ? `If you reset the password, ${whose} will be signed out, and their current password and card will stop working.`
-      : "If you reset the passwords, these people will be signed out, and their current passwords and cards will stop working."),
+      ? `The QR code on the current card will stop working. If you reset the password, ${whose} will also be signed out and need the new one.`
+      : "The QR codes on the current cards will stop working. If you reset the passwords, these people will also be signed out and need the new ones."),
     also: [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
     do: () => void make(users, false),
   });

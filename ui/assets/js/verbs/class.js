@@ -4,7 +4,7 @@ import { el } from "../dom.js";
 import { post } from "../feed.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
-import { pauseOf } from "../status.js";
+import { participants, pauseOf } from "../status.js";
 import { view } from "../store.js";
 import { clock, count } from "../words.js";
 import { labelWithZone } from "../zone.js";
@@ -71,7 +71,7 @@ export const demoNow = operation("people.link", async () => {
   if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your jobs start first. If they interrupt someone's job, that person will see why.", back))) myComfyUI();
 });
 
-const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${view.people.length})`));
+const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${participants(view).length})`));
 
 /** say sends a message to some, or to everybody. In a reply, hand is when the question was asked. */
 export const say = can((names, text = "", { hand = 0 } = {}) =>

@@ -4,7 +4,7 @@ import { get } from "../feed.js";
 import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
-import { workflowTitle } from "../status.js";
+import { participants, workflowTitle } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { clock, count, since } from "../words.js";
@@ -80,12 +80,12 @@ const recall = (number, name) => act({ verb: "recall", n: number }, `“${workfl
 export const handouts = () => {
   const row = (h) => {
     const opened = new Set(h.opened);
-    const to = h.to.length ? h.to : view.people.map((p) => p.name);
+    const to = h.to.length ? h.to : participants(view).map((p) => p.name);
     const not = to.filter((name) => !opened.has(name));
-    const who = not.length && opened.size ? `Not opened by ${not.slice(0, 8).map(call).join(", ")}${not.length > 8 ? ` and ${not.length - 8} more` : ""}` : "";
+    const who = not.length && not.length < to.length ? `Not opened by ${not.slice(0, 8).map(call).join(", ")}${not.length > 8 ? ` and ${not.length - 8} more` : ""}` : "";
     const back = button("Retract", { label: `Retract ${workflowTitle(view, h.name)}`, acts: true, press: () => recall(h.number, h.name).then((ok) => ok && line.remove()) });
     const line = el("li", el("div.grow", el("b", h.step ? `${h.lesson}, step ${h.step}` : workflowTitle(view, h.name)),
-      el("span.sub", `Sent to ${everybody(h.to)} at ${clock(h.at)}. Opened by ${opened.size} of ${to.length}. ${who}`), h.note && el("span.sub", `“${h.note}”`)), back);
+      el("span.sub", `Sent to ${everybody(h.to)} at ${clock(h.at)}. Opened by ${to.length - not.length} of ${to.length}. ${who}`), h.note && el("span.sub", `“${h.note}”`)), back);
     return line;
   };
   const list = view.classroom.handouts;
@@ -100,7 +100,11 @@ export const handouts = () => {
 export const lesson = can(() => {
   if (view.classroom.lesson) {
     const { name, steps } = view.classroom.lesson;
-    return act({ verb: "lesson", text: "" }, `Lesson “${name}” ended.${steps ? ` Participants keep its ${count(steps, "step")}.` : ""}`);
+    return dialog({
+      title: `End the lesson “${name}”?`, yes: "End lesson",
+      body: el("p", `A lesson can't be resumed.${steps ? ` Participants keep its ${count(steps, "step")}.` : ""}`),
+      do: () => act({ verb: "lesson", text: "" }, `Lesson “${name}” ended.`),
+    });
   }
   return dialog({
     title: "Start a lesson", yes: "Start",

@@ -3,7 +3,7 @@ import { el } from "../dom.js";
 import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
-import { jobsOf, pauseOf, personOf } from "../status.js";
+import { jobsOf, participants, pauseOf, personOf } from "../status.js";
 import { now, view } from "../store.js";
 import { count } from "../words.js";
 import { act, ask, call, can, operation } from "./do.js";
@@ -95,13 +95,13 @@ export const remove = operation("people.remove", (name) => {
 
 /** removeSeveral removes the people who are ticked, and keeps their files. */
 export const removeSeveral = operation("people.remove", () => {
-  const rows = view.people.map((p) => ({ ...p, tick: el("input", { type: "checkbox" }) }));
+  const rows = participants(view).map((p) => ({ ...p, tick: el("input", { type: "checkbox" }) }));
   const select = (wanted) => () => rows.forEach((p) => (p.tick.checked = wanted(p)));
   dialog({
     title: "Remove people", yes: "Remove selected", danger: true,
     body: [
       el("p", "The people you select will no longer be able to sign in, and their unfinished jobs will be cancelled. Their files are kept."),
-      el("div.tools", button("Select never signed in", { press: select((p) => !p.instructor && !p.visited && !p.online && !p.waiting && !p.running) }), button("Clear selection", { press: select(() => false) })),
+      el("div.tools", button("Select never signed in", { press: select((p) => !p.visited && !p.online && !p.waiting && !p.running) }), button("Clear selection", { press: select(() => false) })),
       el("ul.people-choices", rows.map((p) => el("li", el("label", p.tick, el("b", p.title), p.title !== p.name && el("span.quiet.small", p.name))))),
     ],
     do: async () => {

@@ -101,7 +101,7 @@ export function drawBar(page) {
     ["state", s.words, () => el("h1", s.icon && icon(s.icon), s.words)],
     ["line", s.line, (line) => el("p", { role: "status" }, line)],
     ["hours", hours && { ...hours, omit: crowded && !hours.over ? ["Extend", "End class"] : [words] }, drawClassHours],
-    ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(`Lesson: ${of}`, { icon: "list", look: "plain", label: `End the lesson ${of}`, press: lesson })],
+    ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(el("span.cut", `Lesson: ${of}`), { icon: "list", look: "plain", "data-lesson": true, title: of, label: `End the lesson ${of}`, press: lesson })],
     ["takeover", takeover?.label, (label) => button(label, { press: takeover.press })],
     ["mode", teaching && s.kind === "running" && (view.head.doing || "free"), classMode],
     ["attention", view.head && !listedBelow && !quietFor() && attentionTones(), attentionButton],

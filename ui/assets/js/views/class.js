@@ -10,7 +10,7 @@ import { tile } from "../parts/tile.js";
 import { until } from "../parts/until.js";
 import { placeholderOf } from "../pictures.js";
 import { followPlan } from "../plan.js";
-import { activityOf, classHasBegun, gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
+import { activityOf, classHasBegun, fullName, gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, quietFor, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { joined } from "../words.js";
@@ -46,7 +46,7 @@ export function draw() {
   wall.dataset.sparse = people.length <= 10;
   wall.dataset.crowded = people.length > 20;
   const tiles = people.map((p) => ({
-    name: p.name, p: { name: p.name, title: p.title }, s: statusOf(view, p, at), open: shownPerson() === p.name, placeholder: placeholderOf(p.name),
+    name: p.name, p: { name: p.name, title: fullName(view, p.name) === p.title ? p.title : `${p.name}: ${p.title}` }, s: statusOf(view, p, at), open: shownPerson() === p.name, placeholder: placeholderOf(p.name),
   }));
   return keep(wall, tiles, "name", (t) => tile(t, () => openPerson(t.name)));
 }

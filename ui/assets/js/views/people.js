@@ -63,8 +63,8 @@ function actions(p) {
     { icon: "people", words: "Rename", run: forPerson(rename, p.name) },
     "-",
     { icon: "next", words: "Sign out everywhere", run: forPerson(signOut, p.name) },
-    { icon: "block", words: p.disabled ? "Unblock" : "Block", danger: !p.disabled, run: forPerson(block, p.name) },
-    { icon: "close", words: "Remove", danger: true, run: forPerson(remove, p.name) },
+    (!p.instructor || p.disabled) && { icon: "block", words: p.disabled ? "Unblock" : "Block", danger: !p.disabled, run: forPerson(block, p.name) },
+    !p.instructor && { icon: "close", words: "Remove", danger: true, run: forPerson(remove, p.name) },
   ]);
 }
 

@@ -10,7 +10,7 @@ import { jobProgress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until, withCountdown } from "../parts/until.js";
 import { followPlan } from "../plan.js";
-import { held, personOf, runs, sentence, titleOf, waits } from "../status.js";
+import { fullName, held, runs, sentence, titleOf, waits } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { dailiesWords, planDailies, stopDailies } from "../verbs/dailies.js";
@@ -169,10 +169,9 @@ export function draw() {
   none.textContent = missing(list.length);
   none.hidden = !none.textContent;
 
-  const there = new Set(view.queue.map((j) => j.id));
-  for (const id of marked) if (!there.has(id)) marked.delete(id);
   selectable = list.filter((j) => !j.ended).map((j) => j.id);
-  const selected = selectable.filter((id) => marked.has(id)).length;
+  for (const id of marked) if (!selectable.includes(id)) marked.delete(id); // No action may reach a row that the filter hides.
+  const selected = marked.size;
   selectAll.disabled = !selectable.length;
   selectAll.checked = selected > 0 && selected === selectable.length;
   isClearing &&= selectAll.checked;
@@ -198,7 +197,7 @@ function missing(shown) {
 const asRow = (j) => ({
   ...j,
   marked: marked.has(j.id),
-  who: personOf(view, j.user).title,
+  who: fullName(view, j.user),
   paused: view.head.paused,
   why: sentence(view, j.reason) || (j.ended || runs(j) ? j.stage : ""),
 });
