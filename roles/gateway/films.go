@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/delta"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/paidnodes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/dependents"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/drafts"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
@@ -39,6 +40,8 @@ type films struct {
 	dailies  *dailies.Desk // overnight renders
 	newTakes *newtake.Service
 	drafts   *drafts.Service
+
+	dependents *dependents.Service
 }
 
 func newFilms(core *core) *films {
@@ -66,6 +69,7 @@ func newFilms(core *core) *films {
 		Media: g.media, Shots: g.shots, Catalog: g.catalog, Failures: g.failures, Prompts: g.prompts, Scheduler: limits{core}, Allowances: cfg.Allowances,
 	}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, NewTakes: g.newTakes, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now, History: g.reader}
+	g.dependents = &dependents.Service{System: g.sys, Takes: g.takes, Film: g.film, Shares: sharingTables(cfg.Tables), Submissions: g.submit}
 	return g
 }
 
@@ -77,7 +81,7 @@ func (g *films) routes() []route {
 		{"GET", "/workshop/films", reads, 0, g.film.GetList},
 		{"POST", "/workshop/films", writes, film.MaxRequest, g.film.Create},
 		{"POST", "/workshop/films/open", writes, film.MaxRequest, g.film.Reopen},
-		{"POST", "/workshop/films/delete", writes, film.MaxRequest, g.film.Delete},
+		{"POST", "/workshop/films/delete", writes, film.MaxRequest, g.dependents.DeleteFilm},
 		{"POST", "/workshop/film", writes, film.MaxRequest, g.film.Edit},
 		{"GET", "/workshop/film/destination", reads, 0, g.film.Destination},
 		{"POST", "/workshop/film/list", writes, film.MaxList, g.film.ReadList},
@@ -92,8 +96,9 @@ func (g *films) routes() []route {
 		{"POST", "/workshop/takes/note", writes, takes.MaxAsked, g.takes.Note},
 		{"POST", "/workshop/takes/move", writes, takes.MaxAsked, g.takes.MoveTakes},
 		{"POST", "/workshop/shots/rename", writes, takes.MaxAsked, g.takes.RenameShot},
-		{"POST", "/workshop/takes/remove", writes, takes.MaxAsked, g.takes.Remove},
-		{"POST", "/workshop/takes/restore", writes, takes.MaxAsked, g.takes.Restore},
+		{"POST", "/workshop/takes/remove", writes, takes.MaxAsked, g.dependents.RemoveTakes},
+		{"POST", "/workshop/takes/restore", writes, takes.MaxAsked, g.dependents.RestoreTakes},
+		{"GET", "/workshop/dependents", reads, 0, g.dependents.Get},
 		{"GET", "/workshop/takes/{take}", reads, 0, g.takes.Take},
 		{"GET", "/workshop/takes/{take}/workflow", reads, 0, g.takes.Workflow},
 		{"POST", "/workshop/takes/{take}/again", writes, takes.MaxAsked, g.takes.Again},

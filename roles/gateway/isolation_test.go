@@ -128,6 +128,9 @@ var law = map[string]rule{
 	"POST /workshop/film/shots": {acts, nil}, "POST /workshop/film/shot": {acts, nil}, "POST /workshop/film/references": {acts, nil},
 	"GET /workshop/films": {own, at("/workshop/films")}, "POST /workshop/films": {acts, nil}, "POST /workshop/films/delete": {acts, nil},
 	"GET /workshop/cut/clips/{id}": {own, uploadedClip},
+	"GET /workshop/dependents": {own, func(b belongings) []string {
+		return []string{"/workshop/dependents", "/workshop/dependents?takes=" + b.take}
+	}},
 
 	"GET /workshop/uploads": {own, at("/workshop/uploads")}, "POST /workshop/uploads": {acts, nil}, "PUT /workshop/uploads/{id}": {acts, nil},
 	"POST /workshop/uploads/{id}/finish": {acts, nil}, "POST /workshop/uploads/{id}/cancel": {acts, nil},
@@ -475,6 +478,7 @@ func (c *court) belongs(b belongings) map[string]string {
 			a := c.send(l, ask{user: b.user, method: method, target: target})
 			text := a.body + fmt.Sprint(a.header)
 			counts := strings.Contains(a.body, `"queue_remaining":2`) || route == "GET /vhs/queryvideo" && strings.Contains(a.body, `"frames":81`)
+			counts = counts || route == "GET /workshop/dependents" && strings.Contains(a.body, `"overnight":1`)
 			noNames := strings.Contains(a.body, `{"uncleaned":`) || route == "GET /workshop/cut/render"
 			if a.status != 200 || !strings.Contains(text, b.named) && !strings.Contains(text, b.inside) && !counts && !noNames {
 				c.t.Errorf("%s finds nothing of theirs at %s %s: %d %.200s", b.user, method, target, a.status, a.body)

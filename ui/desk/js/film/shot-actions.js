@@ -91,18 +91,9 @@ function editPlan(shot) {
 }
 
 /** @param {Shot} shot One without takes or jobs. */
-async function deleteShot({ id }) {
-  const { shots } = state.film,
-    at = shots.findIndex((/** @type {Shot} */ shot) => shot.id === id);
-  const { title, prompt = "", title_is_prompt: isPrompt } = shots[at];
+async function deleteShot({ id, title }) {
   await editShot(id, { delete: true });
-  toast(`Deleted ${title}.`, () =>
-    act(
-      insertShots([{ title: isPrompt ? "" : title, prompt }], shots[at - 1]?.id).then(({ added }) =>
-        editShot(added[0], { before: shots[at + 1]?.id ?? "" }),
-      ),
-    ),
-  );
+  toast(`Deleted ${title}.`, () => act(editShot(id, { undo: true })));
 }
 
 /** @type {(opener: HTMLElement, shot: Shot) => Promise<void>} */

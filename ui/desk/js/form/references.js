@@ -1,5 +1,5 @@
 // Naming a still or an upload as a reference, such as a character or a place.
-import { button, dialog, el, toast } from "../parts/dom.js";
+import { act, button, dialog, el, toast } from "../parts/dom.js";
 import { thumbnailOf } from "../parts/file.js";
 import { get } from "../parts/gate.js";
 import { reopenIfRefused, saveEdit } from "../parts/pending-edits.js";
@@ -33,7 +33,9 @@ export async function editReference(input) {
       film.references = reply?.references ?? [...all.values()].filter((one) => one.name);
     };
     await saveEdit("film/references", { value, name }, apply);
-    toast(name ? `Saved ${name} as a reference.` : `Removed the reference ${before}. Its image wasn't deleted.`);
+    if (name) return toast(`Saved ${name} as a reference.`);
+    const undo = () => act(saveEdit("film/references", { value, undo: true }));
+    toast(`Removed the reference ${before}. Its image wasn't deleted.`, undo);
   };
   if (document.querySelector("dialog.dialog[open]")) return; // a double click
   const box = dialog({

@@ -10,7 +10,18 @@ import { count } from "./words.js";
 /** @typedef {{id: string, title: string, shape: string, fps: number, deleted?: number}} ListedFilm */
 /** @typedef {{films: ListedFilm[], defaults: {shape: string, fps: number}, max_films: number, max_deleted: number}} FilmList */
 
-const deletedKey = "workshop.deletedFilm"; // carries Undo to the page that opens next
+/**
+ * @typedef {object} Dependents The response to GET dependents.
+ * @property {{film: string, title: string, deleted?: boolean}[]} [cuts]
+ * @property {string[]} [references]
+ * @property {number} takes
+ * @property {number} shares
+ * @property {number} jobs
+ * @property {number} paid
+ * @property {number} overnight
+ */
+
+const deletedKey = "workshop.filmUndo"; // carries Undo to the page that opens next
 
 /** @type {(film: {title?: string}) => string} */
 export const filmName = ({ title }) => title || "Untitled film";
@@ -18,8 +29,8 @@ export const filmName = ({ title }) => title || "Untitled film";
 /** @type {(id: string) => void} */
 const open = (id) => location.assign(withFilm(location.pathname, id));
 
-/** @type {(id: string) => unknown} */
-const restore = (id) => act(post("films/delete", { id, undo: true }).then(() => open(id)));
+/** @type {(id: string, dependents?: boolean) => unknown} Only Undo also queues the film's cancelled work again. */
+const restore = (id, dependents) => act(post("films/delete", { id, undo: true, dependents }).then(() => open(id)));
 
 /** @type {(work: Promise<unknown>) => Promise<boolean>} Keeps a dialog open, with the error, if its request fails. */
 const succeeds = async (work) => (await act(work.then(() => true))) === true;
@@ -50,31 +61,16 @@ function rename(before, save) {
   title.select();
 }
 
-/** @returns {Promise<{jobs: string[], tonight: string[]}>} The IDs of this film's jobs that haven't started. */
-async function waitingWork() {
-  const [{ jobs }, { dailies }] = await Promise.all([get("queue"), get("dailies")]),
-    { other_shots: others = {} } = await get("film"),
-    isHere = (shot = "") => shot && !Object.hasOwn(others, shot);
-  return {
-    jobs: jobs.flatMap((/** @type {any} */ job) => (job.state !== "running" && isHere(job.workflow_id) ? job.prompt_id : [])),
-    tonight: dailies.flatMap((/** @type {any} */ render) =>
-      ["waiting", "following"].includes(render.state) && isHere(render.shot_id) ? render.id : [],
-    ),
-  };
-}
-
 /** @type {(film: ListedFilm, first: ListedFilm, list: FilmList) => Promise<void>} */
 async function remove(film, first, list) {
-  const { jobs, tonight } = await waitingWork(),
-    waiting = [jobs.length && count(jobs.length, "waiting job"), tonight.length && count(tonight.length, "overnight render")].filter(
-      Boolean,
-    ),
-    cancel = el("input", { type: "checkbox", name: "cancel", checked: true });
-  const deleted = async () => {
-    if (cancel.checked && jobs.length) await post("../queue", { delete: jobs });
-    for (const id of cancel.checked ? tonight : [])
-      await post(`dailies/${id}/remove`, {}).catch((error) => error.status === 404 || Promise.reject(error));
-    sessionStorage.setItem(deletedKey, film.id);
+  /** @type {Dependents} */
+  const { jobs, paid, overnight } = await get(withFilm("dependents", film.id));
+  const waiting = [jobs && count(jobs, "waiting job"), overnight && count(overnight, "overnight render")].filter(Boolean).join(" and "),
+    cancel = el("input", { type: "checkbox", name: "cancel", checked: Boolean(waiting) });
+  const deleteFilm = async () => {
+    const body = { id: film.id, dependents: cancel.checked };
+    await post("films/delete", body);
+    sessionStorage.setItem(deletedKey, JSON.stringify(body));
     open(first.id);
   };
   dialog({
@@ -83,10 +79,10 @@ async function remove(film, first, list) {
     danger: true,
     body: [
       el("p", `No takes are deleted. You'll find them in ${filmName(first)}, under “Not in the film”.`),
-      waiting.length > 0 && el("label.inline", cancel, `Cancel its ${waiting.join(" and ")}. Restoring the film won't queue them again.`),
+      waiting !== "" && el("label.inline", cancel, `Cancel its ${waiting}.${paid ? " Undo won't queue paid jobs again." : ""}`),
       el("p.quiet", `You can restore your last ${list.max_deleted} deleted films from the list of films.`),
     ],
-    do: () => succeeds(post("films/delete", { id: film.id }).then(deleted)),
+    do: () => succeeds(deleteFilm()),
   });
 }
 
@@ -141,9 +137,10 @@ export class FilmTitle {
 
   async #start() {
     const { films } = await this.#load();
-    const deleted = films.find((film) => film.deleted && film.id === sessionStorage.getItem(deletedKey));
+    const { id, dependents } = JSON.parse(sessionStorage.getItem(deletedKey)) ?? {},
+      deleted = films.find((film) => film.deleted && film.id === id);
     sessionStorage.removeItem(deletedKey);
-    if (deleted) toast(`Deleted ${filmName(deleted)}.`, () => restore(deleted.id));
+    if (deleted) toast(`Deleted ${filmName(deleted)}.`, () => restore(id, dependents));
   }
 
   /** @returns {Promise<FilmList & {read_only?: string}>} If another tab has added a second film, this tab's address then names its own. */

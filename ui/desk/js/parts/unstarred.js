@@ -8,7 +8,8 @@ export const unstarredTakes = ({ revision, clips, sources, shot_numbers: numbers
   Object.keys(revision ? {} : (numbers ?? {}))
     .filter((shot) => !clips.some((clip) => clip.shot_id === shot))
     .map((shot) => sources.find((source) => source.shot_id === shot && source.kind === "film" && !source.rejected))
-    .flatMap((source) => source?.version_of ?? source?.id ?? []);
+    // A take's star is on its draft, unless that was deleted.
+    .flatMap((source) => (sources.find(({ id }) => id === source?.version_of) ?? source)?.id ?? []);
 
 /** @type {(ids: string[]) => Promise<unknown>} */
 export const starTakes = (ids) => post("takes/mark", { ids, mark: "star" });

@@ -24,7 +24,9 @@ func (all *collection) itemKeys() map[uint32]bool {
 	for _, f := range all.Films {
 		keys[itemKey("film", f.ID)] = true
 		for _, shot := range f.Shots {
-			keys[itemKey("shot", shot.ID)] = true
+			if !all.isDeleted(shot) {
+				keys[itemKey("shot", shot.ID)] = true
+			}
 		}
 	}
 	for _, r := range all.References {

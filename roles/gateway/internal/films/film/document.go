@@ -89,6 +89,10 @@ type Shot struct {
 	Chosen     string `json:"chosen,omitempty"` // a take's ID; it counts while that take is starred
 }
 
+func (s *Shot) clean() {
+	s.Title, s.Prompt = cluster.Plain(s.Title, takes.MaxShotTitle), cluster.Clip(s.Prompt, maxPrompt)
+}
+
 // Reference names a take or an upload.
 type Reference struct {
 	Name    string      `json:"name"`
@@ -98,11 +102,12 @@ type Reference struct {
 
 // collection is the saved document. Its owner can also write it through /userdata, so it is cleaned when read.
 type collection struct {
-	Films      []*Film     `json:"films"` // the oldest first; at least one isn't deleted
-	References []Reference `json:"references"`
-	Opened     string      `json:"opened,omitempty"`  // the ID of the film last opened
-	Merged     []string    `json:"merged,omitempty"`  // see source.stamp
-	Removed    []uint32    `json:"removed,omitempty"` // see itemKey; the latest last
+	Films      []*Film      `json:"films"` // the oldest first; at least one isn't deleted
+	References []Reference  `json:"references"`
+	Opened     string       `json:"opened,omitempty"`  // the ID of the film last opened
+	Merged     []string     `json:"merged,omitempty"`  // see source.stamp
+	Removed    []uint32     `json:"removed,omitempty"` // see itemKey; the latest last
+	Undo       deletedItems `json:"undo,omitzero"`
 
 	Requests []string            `json:"requests,omitempty"`   // the IDs of the latest edits, the oldest first
 	Results  map[string][]string `json:"last_added,omitempty"` // by request ID; see UpdateOnce
@@ -198,8 +203,11 @@ func (f *Film) mergeShots(others []Shot, next int) {
 	for _, shot := range others[:min(len(others), 4*maxShots)] {
 		if owner := f.in.owners[shot.ID]; owner == f {
 			next = f.index(shot.ID) + 1
+			if shot.Title != "" {
+				f.in.restoreShot(shot.ID)
+			}
 		} else if owner == nil && listable(shot.ID) {
-			shot.Title, shot.Prompt = cluster.Plain(shot.Title, takes.MaxShotTitle), cluster.Clip(shot.Prompt, maxPrompt)
+			shot.clean()
 			f.Shots, f.in.owners[shot.ID] = slices.Insert(f.Shots, next, shot), f
 			next++
 		}
@@ -232,13 +240,17 @@ func (f *Film) visibleShots(list *shots.List) []Shot {
 	return append(visible, inherited...)
 }
 
-// arrange appends the unlisted shots to the film last opened, in the order that they were begun.
+// arrange appends the unlisted shots to the film last opened, in the order that they were begun. A deleted shot
+// returns with its takes.
 func (all *collection) arrange(list *shots.List) {
 	opened := all.orFirst(all.Opened)
 	all.known = map[string]bool{}
 	for _, key := range list.Keys() {
 		all.known[key] = true
 		opened.adopt(key)
+	}
+	for _, key := range list.InUse() {
+		all.restoreShot(key)
 	}
 	for _, f := range all.Films {
 		if len(f.Shots) > 2*maxShots {

@@ -50,14 +50,27 @@ func (s Store) IsReference(ctx context.Context, u cluster.User, result files.Pla
 }
 
 // SetReference is POST /workshop/film/references with {"value", "name"}. An empty name removes the reference, and keeps its file.
+// {"value", "undo": true} restores it.
 func (s *Service) SetReference(c *web.Call) {
-	var r Reference
+	var r struct {
+		Reference
+		Undo bool `json:"undo"`
+	}
 	if !c.Read(&r) {
 		return
 	}
 	r.Name = cluster.Plain(r.Name, 4*maxReferenceName)
 	s.answer(c, nil, s.updateAll(c, c.User, func(all *collection, _ *shots.List) error {
 		at := slices.IndexFunc(all.References, func(own Reference) bool { return own.Value == r.Value })
+		if r.Undo && at >= 0 { // a repeated request
+			return nil
+		}
+		if r.Undo {
+			return s.restoreReference(c.User, all, r.Value)
+		}
+		if at >= 0 && r.Name == "" {
+			all.Undo.References = latest(append(all.Undo.References, removedReference{all.References[at], at}))
+		}
 		if at >= 0 {
 			all.References = slices.Delete(all.References, at, at+1)
 		}
@@ -67,15 +80,33 @@ func (s *Service) SetReference(c *web.Call) {
 		if len(all.References) >= maxReferences {
 			all.References = slices.DeleteFunc(all.References, func(own Reference) bool { _, ok := s.file(c.User, own); return !ok })
 		}
-		if err := s.completeReference(c.User, &r, all.References); err != nil {
+		if err := s.completeReference(c.User, &r.Reference, all.References); err != nil {
 			return err
 		}
 		if at < 0 {
 			at = len(all.References)
 		}
-		all.References = slices.Insert(all.References, min(at, len(all.References)), r)
+		all.References = slices.Insert(all.References, min(at, len(all.References)), r.Reference)
 		return nil
 	}))
+}
+
+// restoreReference also succeeds while the reference's take is deleted, because that may be restored next.
+func (s *Service) restoreReference(u cluster.User, all *collection, value string) error {
+	for i, r := range slices.Backward(all.Undo.References) {
+		if r.Value != value {
+			continue
+		}
+		if _, exists := s.file(u, r.Reference); exists {
+			if err := s.completeReference(u, &r.Reference, all.References); err != nil {
+				return err
+			}
+		}
+		all.References = slices.Insert(all.References, max(0, min(r.Position, len(all.References))), r.Reference)
+		all.Undo.References = slices.Delete(all.Undo.References, i, i+1)
+		return nil
+	}
+	return cluster.Errorf(cluster.NotFound, "This reference can no longer be restored.")
 }
 
 // completeReference checks a new reference, and records its file's content.

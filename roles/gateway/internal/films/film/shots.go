@@ -177,6 +177,7 @@ type shotEdit struct {
 	Before *string `json:"before"` // the ID of the shot that it moves in front of; "" is the end
 	Film   string  `json:"film"`   // the ID of another film that it moves to
 	Delete bool    `json:"delete"`
+	Undo   bool    `json:"undo"` // restores a deleted shot
 }
 
 // EditShot is POST /workshop/film/shot.
@@ -198,7 +199,7 @@ func (s *Service) EditShot(c *web.Call) {
 // shot unless the edit puts that in another film.
 func (r *shotEdit) place(f *Film, list *shots.List) (*Film, error) {
 	owner := f.in.owners[r.ID]
-	if owner == nil || !f.Has(r.ID) || owner.index(r.ID) < 0 {
+	if owner == nil || !f.Has(r.ID) || owner.index(r.ID) < 0 || f.in.isDeleted(owner.Shots[owner.index(r.ID)]) {
 		return nil, errNoShot
 	}
 	to, err := f.in.find(cmp.Or(r.Film, f.ID))
@@ -216,6 +217,9 @@ func (r *shotEdit) place(f *Film, list *shots.List) (*Film, error) {
 }
 
 func (r *shotEdit) apply(f *Film, list *shots.List) error {
+	if r.Undo {
+		f.in.restoreShot(r.ID)
+	}
 	f, err := r.place(f, list)
 	if err != nil {
 		return err
@@ -227,6 +231,7 @@ func (r *shotEdit) apply(f *Film, list *shots.List) error {
 		if slices.Contains(list.InUse(), r.ID) {
 			return cluster.Errorf(cluster.Conflict, "This shot has takes or jobs. Delete or move them first, or set the shot aside.")
 		}
+		f.Shots = slices.Insert(f.Shots, at, f.in.deleteShot(shot))
 		return nil
 	}
 	if err := r.rename(&shot, list); err != nil {

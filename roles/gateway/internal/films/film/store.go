@@ -92,6 +92,10 @@ func (s Store) load(ctx context.Context, u cluster.User) (*collection, error) {
 	all := &collection{Opened: saved.Opened, Removed: saved.Removed[max(0, len(saved.Removed)-maxRemoved):], owners: map[string]*Film{}, saved: saved.saved}
 	all.Requests, all.Results = saved.Requests, saved.Results
 	all.merge(saved)
+	all.Undo = deletedItems{latest(saved.Undo.Shots), latest(saved.Undo.References)}
+	for i := range all.Undo.Shots {
+		all.Undo.Shots[i].clean()
+	}
 	for _, src := range s.sources(u) {
 		if !slices.Contains(saved.Merged, src.stamp()) {
 			other, err := s.readSource(ctx, u, src)
@@ -153,7 +157,11 @@ func (s Store) Planned(ctx context.Context, u cluster.User) (planned []shots.Pla
 	}
 	for _, f := range all.Films {
 		for _, shot := range f.Shots {
-			planned = append(planned, shots.Planned{Film: f.ID, Key: shot.ID, Title: shot.Title, FromPrompt: shot.FromPrompt})
+			deleted := all.isDeleted(shot)
+			if deleted {
+				shot = all.Undo.Shots[all.deletedAt(shot.ID)]
+			}
+			planned = append(planned, shots.Planned{Film: f.ID, Key: shot.ID, Title: shot.Title, FromPrompt: shot.FromPrompt, Deleted: deleted})
 		}
 	}
 	return planned, all.orFirst(all.Opened).ID

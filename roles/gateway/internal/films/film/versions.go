@@ -46,10 +46,11 @@ type Outline struct {
 
 // Outline returns a copy of the film's title, format and shots as they are stored.
 func (f *Film) Outline() *Outline {
-	if f.in != nil {
-		f = f.in.byID(f.ID)
+	if f.in == nil {
+		return &Outline{f.Title, f.Format, slices.Clone(f.Shots)}
 	}
-	return &Outline{f.Title, f.Format, slices.Clone(f.Shots)}
+	f = f.in.byID(f.ID)
+	return &Outline{f.Title, f.Format, slices.DeleteFunc(slices.Clone(f.Shots), f.in.isDeleted)}
 }
 
 // CutTitle returns the title that a film had when its cut was saved, or "" if it had none.

@@ -109,6 +109,7 @@ func (l *List) NewShotFromPrompt(workflowID, words string) Shot {
 type Planned struct {
 	Film, Key, Title string
 	FromPrompt       bool // Title quotes a prompt
+	Deleted          bool // it only exists while it has takes or jobs
 }
 
 // AddPlanned adds a shot to the list. A title that its takes were given takes precedence.
@@ -117,7 +118,9 @@ func (l *List) AddPlanned(p Planned) {
 	if p.Title == "" {
 		return
 	}
-	l.stored[storedAs{key: p.Key}] = true
+	if !p.Deleted {
+		l.stored[storedAs{key: p.Key}] = true
+	}
 	shot, title := l.Lookup(p.Key, ""), l.filter.Text(p.Title)
 	if p.FromPrompt {
 		l.planned[shot.Key] = title
@@ -134,7 +137,7 @@ func (l *List) Plan(film, title string, fromPrompt bool) Shot {
 	}
 	shot := l.newShot("", "", mark, title)
 	shot.Name = numbered(title, l.titlesIn(film, ""), nil)
-	l.AddPlanned(Planned{film, shot.Key, shot.Name, fromPrompt})
+	l.AddPlanned(Planned{Film: film, Key: shot.Key, Title: shot.Name, FromPrompt: fromPrompt})
 	return shot
 }
 

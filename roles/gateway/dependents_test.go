@@ -1,0 +1,196 @@
+package gateway_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+)
+
+// withQueuedRender returns a filmmaker whose only draft has a full render in the queue.
+func withQueuedRender(t *testing.T) (f *filmmaker, draft string, render jobs.Job) {
+	f = newFilmmaker(t, filmmakerVideo(t), options{})
+	take := f.newShot(nil)
+	f.renderInFull(take, false)
+	open, _ := f.waiting()
+	return f, take.versions[0], open[0]
+}
+
+func withDependents(takes ...string) map[string]any {
+	return map[string]any{"ids": takes, "dependents": true}
+}
+
+func (f *filmmaker) wantWork(want ...jobs.State) {
+	f.t.Helper()
+	open, rows := f.waiting()
+	var got []jobs.State
+	for _, j := range open {
+		got = append(got, j.State)
+	}
+	for _, row := range rows {
+		got = append(got, jobs.State(row.State))
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		f.t.Fatalf("the jobs and overnight renders are %v, want %v", got, want)
+	}
+}
+
+func (f *filmmaker) wantDependents(query, want string) {
+	f.t.Helper()
+	if got := f.get(ann, "/workshop/dependents?"+query).want(f.t, 200).body; !strings.Contains(got, want) {
+		f.t.Errorf("the dependents of %s are %s, want %s", query, got, want)
+	}
+}
+
+func (f *filmmaker) addFilm() string {
+	var film struct{ ID string }
+	f.send("films", map[string]any{"title": "Advert"}).json(f.t, &film)
+	return film.ID
+}
+
+func TestUndoQueuesADeletedDraftsRunningRenderAgain(t *testing.T) {
+	f, draft, render := withQueuedRender(t)
+	f.assign(ann, render.ID.Prompt).begin()
+	f.send("takes/remove", withDependents(draft))
+	f.wantWork(jobs.Cancelling)
+	f.do(&jobs.Requeue{Lease: jobs.Lease{Job: render.ID, Worker: "gpu/0", Epoch: 1}})
+	f.send("takes/restore", withDependents(draft))
+	f.wantWork(jobs.Pending)
+	f.runAll()
+	if full := f.details(f.chosen[0].wanted); full.ID == draft || full.VersionOf != draft || full.N != 1 {
+		t.Errorf("the render is %+v, want a version of take 1", full)
+	}
+}
+
+func TestUndoSetsAStartedOvernightRenderForTheNightAgain(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	take := f.newShot(nil)
+	f.renderInFull(take, true)
+	_, rows := f.waiting()
+	f.do(&dailies.Begin{ID: rows[0].Job.ID, Try: 1})
+	f.send("takes/remove", withDependents(take.versions...))
+	f.wantWork()
+	f.send("takes/restore", withDependents(take.versions...))
+	if f.runAll(); len(take.versions) != 2 {
+		t.Errorf("the take has the versions %v, want a full render too", take.versions)
+	}
+}
+
+func TestDeleteKeepsARunningPaidJobAndUndoBuysNone(t *testing.T) {
+	f, draft, render := withQueuedRender(t)
+	f.addFilm()
+	queuePaid := func(id string) {
+		f.do(&jobs.Submit{ID: jobs.ID{User: ann, Prompt: id}, Body: render.Body, WorkflowID: render.WorkflowID, Recipe: render.Recipe, APINodes: true})
+	}
+	queuePaid("running")
+	f.assign(ann, "running").begin()
+
+	queuePaid("first")
+	f.wantDependents("takes="+draft, `"jobs":2,"paid":1`)
+	f.send("takes/remove", withDependents(draft))
+	f.wantWork(jobs.Running)
+	f.send("takes/restore", withDependents(draft))
+	f.wantWork(jobs.Pending, jobs.Running)
+
+	queuePaid("second")
+	f.wantDependents("film=first", `"jobs":2,"paid":1`)
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true})
+	f.wantWork(jobs.Running)
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true, "undo": true})
+	f.wantWork(jobs.Pending, jobs.Running)
+}
+
+func TestRenderReturnsOnlyWithItsDraft(t *testing.T) {
+	f, draft, _ := withQueuedRender(t)
+	f.saveCut(ann, f.readCut(ann)).want(t, 200)
+	f.addFilm()
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true})
+	f.wantDependents("takes="+draft, `"cuts":[{"film":"first","title":"","deleted":true}]`)
+	f.send("takes/remove", withDependents(draft))
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true, "undo": true})
+	f.wantWork()
+	f.send("takes/restore", withDependents(draft))
+	f.wantWork(jobs.Pending)
+}
+
+func TestNobodyElseSeesOrCancelsADraftsRender(t *testing.T) {
+	f, draft, _ := withQueuedRender(t)
+	if got := f.get(bob, "/workshop/dependents?takes="+draft).want(t, 200).body; !strings.Contains(got, `"jobs":0`) {
+		t.Errorf("a classmate is told %s", got)
+	}
+	f.post(bob, "/workshop/takes/remove", string(rawjson.Encode(withDependents(draft)))).want(t, 404)
+	f.wantWork(jobs.Pending)
+}
+
+func TestLateUndoSaysWhatItLeftOut(t *testing.T) {
+	f, draft, _ := withQueuedRender(t)
+	f.send("takes/remove", map[string]any{"ids": []string{draft}}) // The gateway remembers nothing, as after a restart.
+	f.wantWork(jobs.Pending)
+	reply := f.post(ann, "/workshop/takes/restore", string(rawjson.Encode(withDependents(draft)))).want(t, 409)
+	if !strings.Contains(reply.body, "Restored, but") || f.details(draft).N != 1 {
+		t.Errorf("Undo answered %s", reply.body)
+	}
+}
+
+func TestDeletedShotReturnsWithItsTake(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	first := f.newShot(nil)
+	f.newShot(nil)
+	f.send("film/shot", map[string]any{"id": first.shot, "title": "Dusk", "prompt": "Fog", "aside": true})
+	shots := func() string {
+		var film struct{ Shots []map[string]any }
+		f.get(ann, "/workshop/film").want(t, 200).json(t, &film)
+		return fmt.Sprint(film.Shots)
+	}
+	before := shots()
+	f.send("takes/remove", withDependents(first.versions...))
+	f.send("film/shot", map[string]any{"id": first.shot, "delete": true})
+	f.post(ann, "/workshop/film/shot", fmt.Sprintf(`{"id":%q,"prompt":"Rain"}`, first.shot)).want(t, 404)
+	f.send("takes/restore", withDependents(first.versions...))
+	if after := shots(); after != before {
+		t.Errorf("the shots are %s, want %s", after, before)
+	}
+}
+
+func TestRemovedReferenceReturnsWhileItsTakeIsDeleted(t *testing.T) {
+	w := openClass(t)
+	take := w.render(takeJob{name: "red.png", content: savedByComfyUI(t, "image.png")})
+	w.post(bob, "/workshop/film/references", `{"value":"red.png [output]","name":"Red"}`).want(t, 200)
+	w.post(bob, "/workshop/film/references", `{"value":"red.png [output]"}`).want(t, 200)
+	w.post(bob, "/workshop/takes/remove", idList(take)).want(t, 200)
+	w.post(bob, "/workshop/film/references", `{"value":"red.png [output]","undo":true}`).want(t, 200)
+	w.post(bob, "/workshop/film/references", `{"value":"blue.png","undo":true}`).want(t, 404)
+	w.post(bob, "/workshop/takes/restore", idList(take)).want(t, 200)
+	if film := w.get(bob, "/workshop/film").body; !strings.Contains(film, `"name":"Red"`) {
+		t.Errorf("the film lacks the reference: %s", film)
+	}
+}
+
+func TestUndoOfARestoredVersionKeepsDeclinedUpdates(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	f.newShot(nil)
+	f.saveCut(ann, f.readCut(ann)).want(t, 200)
+	var kept struct{ Previous string }
+	save := func(fields map[string]any) {
+		f.editCut(func(body map[string]any, clips []map[string]any) {
+			clips[0]["out"] = clips[0]["out"].(float64) - 1
+			for name, value := range fields {
+				body[name] = value
+			}
+		}).want(t, 200).json(t, &kept)
+	}
+	save(map[string]any{"keep_previous": true})
+	oneShot := kept.Previous
+	f.newShot(nil)
+	declined := []string{f.cutPage().Updates[0].Key}
+	save(map[string]any{"declined": declined})
+	save(map[string]any{"restore": oneShot})
+	save(map[string]any{"restore": kept.Previous, "declined": declined})
+	if updates := f.cutPage().Updates; len(updates) > 0 {
+		t.Errorf("the declined update is offered again: %v", updates)
+	}
+}

@@ -1,0 +1,222 @@
+package dependents
+
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/sharing"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// undoTime is how long a gateway remembers what a delete ended. A page offers Undo for seconds, but may be offline.
+const undoTime = 10 * time.Minute
+
+// undoLog is only in memory: it holds validated jobs, which a participant could forge in one of their documents.
+type undoLog struct {
+	mu      sync.Mutex
+	deletes map[undoKey]undoEntry
+}
+
+type undoKey struct {
+	user        cluster.User
+	account, id string // see submit.Limits.AccountVersion; a take's or film's ID
+}
+
+type undoEntry struct {
+	at    time.Time
+	items []item
+}
+
+// edit calls change with the unexpired deletes, and a function that returns the caller's key for an ID.
+func (s *Service) edit(c *web.Call, change func(map[undoKey]undoEntry, func(id string) undoKey)) {
+	log, account := &s.undoable, s.Submissions.Limits.AccountVersion(c.User)
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	if log.deletes == nil {
+		log.deletes = map[undoKey]undoEntry{}
+	}
+	maps.DeleteFunc(log.deletes, func(_ undoKey, e undoEntry) bool { return s.Now().Sub(e.at) > undoTime })
+	change(log.deletes, func(id string) undoKey { return undoKey{c.User, account, id} })
+}
+
+type request struct {
+	IDs        []string `json:"ids"` // of takes
+	ID         string   `json:"id"`  // of a film
+	Undo       bool     `json:"undo"`
+	Dependents bool     `json:"dependents"`
+}
+
+// RemoveTakes is POST /workshop/takes/remove.
+func (s *Service) RemoveTakes(c *web.Call) {
+	var r request
+	if !c.Read(&r) {
+		return
+	}
+	items, exists := s.ofTakes(c, r.IDs), map[string]bool{}
+	for _, t := range s.Takes.All(c) {
+		exists[t.ID] = true
+	}
+	r.IDs = slices.DeleteFunc(r.IDs, func(id string) bool { return !exists[id] }) // Only real IDs are remembered.
+	s.remove(c, r, items, s.Takes.Remove)
+}
+
+// RestoreTakes is POST /workshop/takes/restore.
+func (s *Service) RestoreTakes(c *web.Call) {
+	var r request
+	if c.Read(&r) {
+		s.restore(c, r, s.Takes.Restore)
+	}
+}
+
+// DeleteFilm is POST /workshop/films/delete.
+func (s *Service) DeleteFilm(c *web.Call) {
+	var r request
+	if !c.Read(&r) {
+		return
+	}
+	r.IDs = []string{r.ID}
+	if r.Undo {
+		s.restore(c, r, s.Film.Delete)
+		return
+	}
+	items, _ := s.ofFilm(c, r.ID) // Delete reports a film that is missing or unreadable.
+	s.remove(c, r, items, s.Film.Delete)
+}
+
+// remove calls handle, and then cancels the items if the request asks for that.
+func (s *Service) remove(c *web.Call, r request, items []item, handle func(*web.Call)) {
+	handle(c)
+	if !r.Dependents || c.Response.StatusCode() != http.StatusOK {
+		return
+	}
+	s.edit(c, func(deletes map[undoKey]undoEntry, key func(string) undoKey) {
+		for _, id := range r.IDs {
+			deletes[key(id)] = undoEntry{s.Now(), deletes[key(id)].items}
+		}
+		for _, it := range items {
+			deletes[key(it.owner)] = undoEntry{s.Now(), append(deletes[key(it.owner)].items, it)}
+		}
+	})
+	cancel := &jobs.Cancel{Reason: jobs.Because(jobs.WhyCancelled, c.User)}
+	var commands []cluster.Command
+	for _, it := range items {
+		if it.render != nil {
+			commands = append(commands, &dailies.Withdraw{ID: it.render.Job.ID})
+		} else if it.job != nil {
+			cancel.IDs = append(cancel.IDs, it.job.ID)
+		}
+	}
+	if cancel.IDs != nil {
+		commands = slices.Insert(commands, 0, cluster.Command(cancel)) // first, before a paid job can start
+	}
+	for _, command := range commands {
+		if _, err := web.Commit(c, s.Propose, command); err != nil && cluster.CodeOf(err) != cluster.NotFound {
+			c.Fail(err)
+			return
+		}
+	}
+}
+
+// restore calls handle, and then brings back what the delete ended if the request asks for that.
+func (s *Service) restore(c *web.Call, r request, handle func(*web.Call)) {
+	handle(c)
+	if c.Response.StatusCode() != http.StatusOK {
+		return
+	}
+	items, err := s.forget(c, r.IDs)
+	if !r.Dependents {
+		return
+	}
+	for _, it := range items {
+		err = errors.Join(err, s.bringBack(c, it))
+	}
+	if err != nil {
+		s.Logger.Info("could not undo all of a delete", "user", c.User, "err", err)
+		c.Fail(cluster.Errorf(cluster.Conflict, "Restored, but without some of its shares or queued work. Share or queue those again."))
+	}
+}
+
+// forget removes and returns the items of some deletes. The full render of a take that has been deleted since
+// is left for that take's Undo.
+func (s *Service) forget(c *web.Call, ids []string) (items []item, err error) {
+	err = errors.New("the delete is too old, or was made before a restart or at another gateway")
+	s.edit(c, func(deletes map[undoKey]undoEntry, key func(string) undoKey) {
+		var all []item
+		for _, id := range ids {
+			if entry, ok := deletes[key(id)]; ok {
+				all, err = append(all, entry.items...), nil
+				delete(deletes, key(id))
+			}
+		}
+		for _, it := range all {
+			if entry, ok := deletes[key(it.draft())]; ok {
+				deletes[key(it.draft())] = undoEntry{entry.at, append(entry.items, it)}
+			} else {
+				items = append(items, it)
+			}
+		}
+	})
+	return items, err
+}
+
+func (s *Service) bringBack(c *web.Call, it item) error {
+	switch share, j, row := it.share, it.job, it.render; {
+	case share != nil:
+		return s.commit(c, 0, &sharing.Put{
+			Owner: c.User, Take: share.Take, File: share.File, Frames: share.Frames,
+			Title: share.Title, To: share.To, Workflow: share.Workflow, AllowUncleaned: share.AllowUncleaned,
+		})
+	case row != nil && !s.escaped(row.Last()):
+		wish := row.Wish
+		if row.Tries > 0 { // Its jobs are named after it.
+			wish.Job.ID = nextID(wish.Job.ID)
+		}
+		return s.commit(c, len(wish.Job.Body), &dailies.Ask{Wish: wish})
+	case j != nil && !j.APINodes && !s.escaped(j.ID):
+		cmd := &jobs.Submit{
+			ID: nextID(j.ID), ClientID: j.ClientID, BodyHash: j.BodyHash, Body: j.Body, Inputs: j.Inputs, Classes: j.Classes,
+			WorkflowID: j.WorkflowID, Title: j.Title, Priority: j.Priority, Models: j.Models, Form: j.Form, Recipe: j.Recipe,
+		}
+		release, err := s.Submissions.Reserve(c.User, []*submit.Job{submit.Prepared(cmd)})
+		if err != nil {
+			return err
+		}
+		defer release()
+		return s.commit(c, len(cmd.Body), cmd)
+	}
+	return nil
+}
+
+// escaped reports whether a job finished, or is still running, although it was to be cancelled.
+func (s *Service) escaped(id jobs.ID) (yes bool) {
+	s.Tables.Jobs(func(t *jobs.Table) {
+		j, ok := t.Job(id)
+		yes = ok && j.State != jobs.Cancelled && j.State != jobs.Cancelling
+	})
+	return yes
+}
+
+// nextID names the job that replaces a cancelled one. The log accepts an ID once, so nothing is queued twice.
+func nextID(id jobs.ID) jobs.ID {
+	id.Prompt = uuid.NewSHA1(uuid.NameSpaceURL, []byte("comfyume:undo:"+id.Prompt)).String()
+	return id
+}
+
+func (s *Service) commit(c *web.Call, size int, command cluster.Command) error {
+	if !s.Quotas.Of(c.User).Log(size + 1<<10) {
+		return quota.ErrTooMany
+	}
+	_, err := web.Commit(c, s.Propose, command)
+	return err
+}
