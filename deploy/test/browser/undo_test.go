@@ -77,13 +77,24 @@ type undoTake struct {
 	File    struct{ Filename string }
 }
 
-func newUndoWorkspace(t *testing.T) *undoWorkspace {
-	a := start(t, usual)
+// newDraftWorkspace returns an empty workspace without tabs.
+func newDraftWorkspace(t *testing.T, a *e2e.Agent) *undoWorkspace {
 	w := &undoWorkspace{t: t, ann: a.Client("user001")}
 	e2e.Until(t, time.Minute, "the template can make drafts", func() bool {
 		_, _, raw, _ := w.ann.Do("GET", "/workshop/new?template=sketch_image_to_video.json", nil)
 		return strings.Contains(string(raw), `"two_stage":true`)
 	})
+	return w
+}
+
+// shortDraftFrom returns the fields of a request for a draft that starts from an image.
+func shortDraftFrom(image string) string {
+	return fmt.Sprintf(`"template":"sketch_image_to_video.json","draft":true,"values":[{"node":"1","widget":"image","value":%q},{"node":"2","widget":"length","value":"9"}]`, image)
+}
+
+func newUndoWorkspace(t *testing.T) *undoWorkspace {
+	a := start(t, usual)
+	w := newDraftWorkspace(t, a)
 	var planned struct{ Added []string }
 	w.post("film/shots", `{"shots":[{"title":"One"},{"title":"Two","prompt":"Fog"},{"title":"Three","prompt":"Rain"},{"title":"Four"}]}`, &planned)
 	shots := planned.Added
@@ -91,7 +102,7 @@ func newUndoWorkspace(t *testing.T) *undoWorkspace {
 	red, blue := w.make(shots[0], `"template":"sketch_text_to_image.json"`), w.make(shots[0], `"template":"sketch_text_to_image.json"`)
 	w.post("film/references", fmt.Sprintf(`{"name":"Blue","value":"%s [output]"}`, blue.File.Filename), nil)
 	w.post("film/references", fmt.Sprintf(`{"name":"Red","value":"%s [output]"}`, red.File.Filename), nil)
-	fromRed := fmt.Sprintf(`"template":"sketch_image_to_video.json","draft":true,"values":[{"node":"1","widget":"image","value":"%s [output]"},{"node":"2","widget":"length","value":"9"}]`, red.File.Filename)
+	fromRed := shortDraftFrom(red.File.Filename + " [output]")
 	two, four := w.make(shots[1], fromRed), w.make(shots[3], fromRed)
 	w.post("takes/mark", fmt.Sprintf(`{"ids":[%q,%q],"mark":"star"}`, two.ID, four.ID), nil)
 	var share, advert struct{ ID string }

@@ -80,6 +80,7 @@ func (k *Carrier) Editing(c *web.Call) {
 			}
 		}
 		d.hasDrafts = slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Draft })
+		d.rendering, d.brokenJoins = d.hasDrafts && e.DraftsRendering, e.BrokenJoins
 		if slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Fill }) {
 			d.notes = append(d.notes, fillNote)
 		}

@@ -31,13 +31,21 @@ export function describeJoin(editor, join) {
   };
   /** @type {(words: string, name: string, action: () => unknown, look?: string) => HTMLElement} A second click would reach the next notice. */
   const action = (words, name, press, look) => button(words, { look, "data-cut": name, press: (event) => event.detail < 2 && press() });
+  const mend = (/** @type {string} */ look = undefined) =>
+    action(swap ? "Swap take" : "Rejoin", "rejoin", () => act(swap ? useJoiningTake(editor, join) : rejoin()), look);
+  if (join.trim) {
+    const trim = () => {
+      editor.trim(cut.version.clips.findIndex(({ key }) => key === join.clipKey) - 1, "out", join.trim);
+      editor.change({ offered: cut.version.offered.filter((key) => key !== join.key) });
+    };
+    const [later, earlier] = shot && previous ? [`Shot ${shot}`, `shot ${previous}`] : ["A clip", "the one before it"];
+    return {
+      text: `${later} continues from an earlier frame of ${earlier}. Trim ${earlier} to end on that frame, so that they join.`,
+      actions: [action("Trim", "trim-join", trim, "main"), mend(), action("Decline", "decline-join", decline)],
+    };
+  }
   return {
     text: `${names}, because it continues from ${cause} of that shot.${swap ? ` Take ${swap.n} starts in the right place.` : ""}`,
-    actions: [
-      swap
-        ? action("Swap take", "rejoin", () => act(useJoiningTake(editor, join)), "main")
-        : action("Rejoin", "rejoin", () => act(rejoin()), "main"),
-      action("Decline", "decline-join", decline),
-    ],
+    actions: [mend("main"), action("Decline", "decline-join", decline)],
   };
 }

@@ -2,7 +2,7 @@
 import { popover } from "./popover.js";
 import { getLatest, onWorkChange } from "../parts/changes.js";
 import { act, button, dialog, el, icon, parts, toast } from "../parts/dom.js";
-import { gapWarning, updateWarning } from "../parts/exports.js";
+import { gapWarning, joinWarning, renderingAdvice, updateWarning } from "../parts/exports.js";
 import { get, post, withFilm } from "../parts/gate.js";
 import { askAboutShots, unstarredTakes } from "../parts/unstarred.js";
 import { about, count, upper } from "../parts/words.js";
@@ -34,12 +34,16 @@ function findGaps({ clips, soundtrack, sources, sounds, shot_numbers: numbers })
     .map(({ name, shot_id: shot }) => (numbers?.[shot] ? `Shot ${numbers[shot]} (${name})` : name));
 }
 
+/** @type {(cut: any) => string[]} */
+const joinKeys = (cut) => (cut.broken_joins ?? []).map(({ key }) => key);
+
+/** @type {(cut: any) => any[]} */
+const draftsIn = ({ clips, sources }) =>
+  clips.map((clip) => sources.find((source) => source.id === clip.id)).filter((source) => source?.draft);
+
 /** @type {(cut: any) => (string | undefined)[]} For each draft in a saved cut, the ID of its newest full render, if it has one. */
-const fullRendersOfDrafts = ({ clips, sources }) =>
-  clips
-    .map((clip) => sources.find((source) => source.id === clip.id))
-    .filter((source) => source?.draft)
-    .map(({ version_of: take }) => sources.find((source) => take && source.version_of === take && !source.draft)?.id);
+const fullRendersOfDrafts = (cut) =>
+  draftsIn(cut).map(({ version_of: take }) => cut.sources.find((source) => take && source.version_of === take && !source.draft)?.id);
 
 /** @type {(cut: any) => boolean} Whether Update cut would replace or remove a draft. */
 const hasOutdatedDraft = ({ updates, sources }) =>
@@ -100,30 +104,35 @@ export class RenderButton {
     } else if (!state) this.#whenSaved(() => this.#start())();
   }
 
-  async #start() {
+  /** @param {any} [before] The cut on which the participant decided. A join that has broken since then needs confirmation. */
+  async #start(before) {
     if (this.#starting || isActive(this.#status) || document.querySelector("dialog[open]")) return; // a double click
     this.#starting = true;
     try {
       const cut = await getLatest("cut"),
         gaps = findGaps(cut),
-        updates = cut.updates?.filter(({ from, to }) => from !== to).length;
-      if (gaps.length || updates)
+        updates = cut.updates?.filter(({ from, to }) => from !== to).length,
+        joins = before && joinKeys(cut).some((key) => !joinKeys(before).includes(key)) ? cut.broken_joins.length : 0;
+      if (gaps.length || updates || joins)
         dialog({
-          title: gaps.length ? "Render with missing files?" : "Render without updating?",
+          title: gaps.length ? "Render with missing files?" : updates ? "Render without updating?" : "Render with a broken join?",
           yes: "Render anyway",
-          body: [gaps.length > 0 && el("p", gapWarning(gaps)), updates > 0 && el("p", updateWarning(updates))],
+          body: [gaps.length && gapWarning(gaps), updates && updateWarning(updates), joins && joinWarning(joins)]
+            .filter(Boolean)
+            .map((warning) => el("p", warning)),
           do: (box) => (box.close(), void act(this.#checkDrafts(cut))),
         });
-      else if (unstarredTakes(cut).length) askAboutShots(cut, { added: () => this.#restart(), leftOut: () => this.#checkDrafts(cut) });
+      else if (unstarredTakes(cut).length) askAboutShots(cut, { added: () => this.#restart(cut), leftOut: () => this.#checkDrafts(cut) });
       else await this.#checkDrafts(cut);
     } finally {
       this.#starting = false;
     }
   }
 
-  async #restart() {
+  /** @param {any} before */
+  async #restart(before) {
     await this.#reload();
-    await this.#start();
+    await this.#start(before);
   }
 
   /** @param {any} cut Renders it, but asks first if it has drafts. */
@@ -157,11 +166,13 @@ export class RenderButton {
           /** @type {HTMLElement} */ (document.querySelector("[data-cut=update]")).focus();
         },
       };
+    if (draftsIn(cut).every(({ rendering }) => rendering))
+      return { advice: `${renderingAdvice} Select Render cut again when they have finished.`, yes: "Wait for them", run: async () => {} };
     if (ids.every(Boolean))
       return {
         advice: "The drafts were chosen instead of their full renders in the player.",
         yes: "Use the full renders",
-        run: () => post("takes/mark", { ids, mark: "" }).then(() => this.#restart()),
+        run: () => post("takes/mark", { ids, mark: "" }).then(() => this.#restart(cut)),
       };
     return {
       advice: "For your finished film, render them in full, then select Render cut again.",

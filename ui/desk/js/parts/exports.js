@@ -68,6 +68,11 @@ export const gapWarning = (names) =>
 export const updateWarning = (n) =>
   `Your cut is missing ${count(n, "update")} from Film. To include ${n > 1 ? "them" : "it"}, select Update cut on the Cut page first.`;
 
+/** @type {(n: number) => string} */
+export const joinWarning = (n) => `Your cut has ${count(n, "broken join")}, where the picture jumps. The Cut page shows how to fix that.`;
+
+export const renderingAdvice = "Their full renders are already queued.";
+
 const draftWarning =
   "Your cut has drafts, which have a lower resolution. Render them in full, or choose their full renders in the player, before you export.";
 
@@ -78,7 +83,7 @@ export function exportForEditing() {
     warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
   const edl = el("p.quiet", { hidden: true }),
     footage = el("div.stack", { hidden: true });
-  /** @type {(answer: {uncleaned?: string[], gaps?: string[], missing?: string[], not_in_edl?: string[], notes?: string[], updates?: object[], has_drafts?: boolean}) => string} Shows the gaps, and which clips keep their metadata. */
+  /** @type {(answer: {uncleaned?: string[], gaps?: string[], missing?: string[], not_in_edl?: string[], notes?: string[], updates?: object[], has_drafts?: boolean, rendering?: boolean, broken_joins?: number}) => string} Shows the gaps, and which clips keep their metadata. */
   const warn = (answer) => {
     const { uncleaned = [], gaps = [], missing = [], not_in_edl: notInEDL = [], notes: footageNotes = [], updates = [] } = answer;
     footage.hidden = !footageNotes.length;
@@ -87,7 +92,8 @@ export function exportForEditing() {
     edl.textContent = `The EDL can't carry ${new Intl.ListFormat("en").format(notInEDL)}. Import content.otio to keep them, and set any soundtrack level in your editor.`;
     words.textContent = [
       updates.length && updateWarning(updates.length),
-      answer.has_drafts && draftWarning,
+      answer.has_drafts && (answer.rendering ? `Your cut has drafts, which have a lower resolution. ${renderingAdvice}` : draftWarning),
+      answer.broken_joins && joinWarning(answer.broken_joins),
       gaps.length && gapWarning(gaps),
       missing.length && missingWarning(missing),
       uncleaned.length &&

@@ -25,6 +25,9 @@ type Export struct {
 	Comments []Comment         // on renders
 	Names    map[string]string // the name to show for each ID
 	Missing  []files.File      // lost or on an offline server; Timeline has gaps in their place
+
+	BrokenJoins     int  // that the Cut page marks
+	DraftsRendering bool // every draft in Timeline has an unfinished full render
 }
 
 // Export returns the caller's cut. It fails if an available file can't be read, and then only Timeline, Saved, Comments and Updates are missing.
@@ -62,7 +65,11 @@ func (s *Service) export(c *web.Call, lib *library) (Export, error) {
 	})
 	if err = cmp.Or(err, lib.filmErr, t.checkReadable()); err == nil {
 		e.Timeline, e.Saved, e.Comments = t, revision != "", s.comments(c, lib, &t)
-		e.Updates = slices.DeleteFunc(lib.updates(c, &t), func(u Update) bool { return u.From == u.To })
+		updates := lib.updates(c, &t)
+		rendering, _ := s.unfinishedWork(c.User)
+		e.BrokenJoins = len(s.joinsToMend(c, c.User, lib, &t, updates))
+		e.DraftsRendering = !slices.ContainsFunc(t.Clips, func(c Clip) bool { return c.Draft && !rendering[c.Take] })
+		e.Updates = slices.DeleteFunc(updates, func(u Update) bool { return u.From == u.To })
 	}
 	return e, err
 }
