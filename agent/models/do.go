@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -120,8 +121,14 @@ func (m *Models) view() status.Models {
 		}
 	}
 	markPossibleLinks(all)
+	hidden := map[string]bool{}
+	m.node.Core.Machine.Classroom(func(t *classroom.Table) {
+		for _, l := range t.Listings() {
+			hidden[l.Name] = l.Hidden
+		}
+	})
 	for i := range all {
-		all[i].Breaks = breaks(all[i])
+		all[i].Breaks = breaks(all[i], hidden)
 	}
 	return status.Models{Models: all, Terms: w.Terms()}
 }
@@ -146,13 +153,22 @@ func markPossibleLinks(all []status.Model) {
 	}
 }
 
-func breaks(m status.Model) string {
+// breaks says what removing a model would affect. The catalogue lists every model of a hidden template as optional.
+func breaks(m status.Model, hidden map[string]bool) string {
 	var out []string
 	if len(m.Templates) > 0 {
 		out = append(out, fmt.Sprintf("It is required by %s.", english.WordSeries(m.Templates, "and")))
 	}
-	if len(m.Optional) > 0 {
-		out = append(out, fmt.Sprintf("It is an optional model for %s.", english.WordSeries(m.Optional, "and")))
+	var optional []string
+	for _, name := range m.Optional {
+		if hidden[name] {
+			out = append(out, fmt.Sprintf("The hidden template %s uses it, and may not run without it.", name))
+		} else {
+			optional = append(optional, name)
+		}
+	}
+	if len(optional) > 0 {
+		out = append(out, fmt.Sprintf("It is an optional model for %s.", english.WordSeries(optional, "and")))
 	}
 	if m.SameAs != "" {
 		out = append(out, fmt.Sprintf("%s is in use, and may be a link to this file.", m.SameAs))

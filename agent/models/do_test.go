@@ -35,3 +35,10 @@ func TestOptionalModelsAreDownloadedOnlyOnRequest(t *testing.T) {
 		t.Errorf("by name: got %v, %v", got, err)
 	}
 }
+
+func TestHiddenTemplatesModelIsNotCalledOptional(t *testing.T) {
+	got := breaks(status.Model{Optional: []string{"lesson", "video"}, InBucket: true}, map[string]bool{"lesson": true})
+	if want := "The hidden template lesson uses it, and may not run without it. It is an optional model for video."; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

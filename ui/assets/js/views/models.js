@@ -38,9 +38,11 @@ function downloadProgress({ name }, { name: machine, have = 0, size, left }) {
 
 function about(m) {
   const titles = (/** @type {string[]} */ names) => list(names.map((name) => workflowTitle(view, name)));
+  const hidden = (m.optional_for ?? []).filter((name) => view.templates?.some((t) => t.name === name && t.hidden));
+  const optional = (m.optional_for ?? []).filter((name) => !hidden.includes(name));
   const facts = [
     Object.hasOwn(kinds, m.folder) ? kinds[m.folder] : upper(m.folder.replaceAll("_", " ")), m.size && bytes(m.size), m.owner && `Added by ${m.owner}`,
-    m.templates && `Used by ${titles(m.templates)}`, m.optional_for && `Optional for ${titles(m.optional_for)}`,
+    m.templates && `Used by ${titles(m.templates)}`, hidden.length && `Used by ${titles(hidden)} (hidden)`, optional.length && `Optional for ${titles(optional)}`,
     m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "Unused", m.same_as && `Same file as ${m.same_as}`,
   ];
   const coming = m.copies.filter((c) => c.state === "coming"), buttons = nextSteps(m);
