@@ -82,7 +82,7 @@ func (r *Roster) preview(_ context.Context, in List) (Preview, error) {
 			p.Key = fmt.Sprintf("%s #%d", p.Title, len(earlier)+1)
 		}
 		repeated := slices.IndexFunc(earlier, func(other Planned) bool { return strings.EqualFold(other.detail, p.detail) })
-		if p.SameName = repeated >= 0 && p.User == ""; p.SameName && in.Choices[p.Key] != ChoiceAdd {
+		if p.SameName = repeated >= 0 && p.User == ""; p.SameName && !addsNamesake(in.Choices[p.Key]) {
 			p.repeats = true
 			if first := earlier[repeated]; p.Line == 0 { // Each of List.People gets a card.
 				p.Error = fmt.Sprintf("%s is already on this list as %s.", p.Title, cmp.Or(string(first.User), first.Title))
@@ -111,6 +111,11 @@ func tooMany(n int) error {
 	return cluster.Errorf(cluster.Invalid, "This request is for %d people, but the limit is %d at a time.", n, most)
 }
 
+// addsNamesake reports whether a choice about one person adds them although their name is taken.
+func addsNamesake(choice string) bool {
+	return choice == ChoiceAdd || choice == ChoiceNew || strings.HasPrefix(choice, ChoiceRestore+":")
+}
+
 // plan gives p a username and claims it in a, or says why they can't be added.
 func (r *Roster) plan(a *accounts, p *Planned, in List) {
 	key, choice := classlist.Key(p.Title), cmp.Or(in.Choices[p.Key], in.Returning)
@@ -124,6 +129,9 @@ func (r *Roster) plan(a *accounts, p *Planned, in List) {
 	case p.User != "":
 		p.Error = a.planUsername(p, choice, r.cfg.Tables.HoldsWork(p.User))
 	case choice == ChoiceAdd && p.SameName:
+		p.Error = a.planReturn(p, ChoiceNew) // It lists the removed accounts that could be chosen instead.
+	case p.SameName && addsNamesake(in.Choices[p.Key]):
+		p.Error = a.planReturn(p, choice)
 	case exists:
 		p.Error = fmt.Sprintf("%s is already in the workshop as %s. If this is a different person, select them in the Add people dialog.", p.Title, a.called[key][p.namesakes])
 	case p.Title != "":

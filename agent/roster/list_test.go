@@ -130,3 +130,21 @@ func TestTooManyPeopleAreCountedInTheRefusal(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRemovedFilesCanBeRestoredBesideANamesake(t *testing.T) {
+	w, r := withDefaults(t, 3)
+	w.do(&people.Call{Name: "user001", Title: "Ida Berg"}, &people.Call{Name: "user002", Title: "Ida Berg"}, &files.PutDoc{User: "user001", Path: "w.json", Data: []byte("{}")})
+	w.ask("remove", `{"user":"user001"}`, 200)
+	choose := func(choice string) Planned {
+		return planned(t, r, List{Text: "Ida Berg", Choices: map[string]string{"Ida Berg": choice}})
+	}
+	if p := choose(ChoiceAdd); p.Error != "" || p.Restored || len(p.Removed) != 1 {
+		t.Errorf("the removed account should be offered, but not assumed: %+v", p)
+	}
+	if p := choose("restore:user001"); p.User != "user001" || !p.Restored {
+		t.Errorf("restoring: %+v", p)
+	}
+	if p := planned(t, r, List{Text: "Ida Berg", Returning: ChoiceRestore}); p.Error == "" {
+		t.Errorf("adding the class list again restored %+v", p)
+	}
+}
