@@ -2127,6 +2127,7 @@ declare namespace API {
     missing: Array<string> | null;
     problems?: Array<string>;
     keys_removed?: boolean;
+    private_models?: Array<string>;
   };
   type Head = {
     node: string;

@@ -12,11 +12,13 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -59,6 +61,7 @@ type Tables interface {
 	Jobs(func(*jobs.Table))
 	People(func(*people.Table))
 	Classroom(func(*classroom.Table))
+	Catalogue() *catalogue.Table
 }
 
 // Given is what was handed out.
@@ -69,6 +72,8 @@ type Given struct {
 	Problems []string `cbor:"3,keyasint,omitempty" json:"problems,omitempty"`
 	// KeysRemoved reports that the workflow had API keys, which the recipients do not get.
 	KeysRemoved bool `cbor:"4,keyasint,omitempty" json:"keys_removed,omitempty"`
+	// PrivateModels are the instructor's personal models that the workflow names. Recipients can't run it without them.
+	PrivateModels []string `cbor:"5,keyasint,omitempty" json:"private_models,omitempty"`
 }
 
 // ask is a workflow that somebody wants to hand out: one of the instructor's, or its text.
@@ -109,7 +114,20 @@ func (d *Desk) give(ctx context.Context, in ask) (out Given, err error) {
 	}
 	out.Missing, out.KeysRemoved = append([]string{}, p.missing...), p.keysRemoved
 	_, out.Problems = saved.Repair(p.workflow)
+	out.PrivateModels = d.privateModels(p.workflow)
 	return out, done.Decode(&out.Number)
+}
+
+// privateModels lists the models in a saved workflow that only the instructor has.
+func (d *Desk) privateModels(workflow []byte) (names []string) {
+	models := d.Tables.Catalogue()
+	saved.RewriteWidgets(workflow, func(_, value string) string {
+		if models.Loaded(d.Own, value).Owner != "" && models.Loaded("", value).Name == "" && !slices.Contains(names, value) {
+			names = append(names, value)
+		}
+		return value
+	})
+	return names
 }
 
 // nameOf is how a workflow is called in everybody's folder: those of the instructor's may

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -261,5 +262,18 @@ func checkStoredWithoutKeys(t *testing.T) {
 		if raw, err := comfy.Unpack(h.Data); err != nil || bytes.Contains(raw, []byte(key)) || !bytes.Contains(raw, []byte("rain")) {
 			t.Errorf("handout %d is %s, %v", h.Number, raw, err)
 		}
+	}
+	checkPrivateModelsAreReported(t, d)
+}
+
+func checkPrivateModelsAreReported(t *testing.T, d *Desk) {
+	for _, id := range []catalogue.ID{{Folder: "loras", Name: "mine.safetensors", Owner: d.Own}, {Folder: "loras", Name: "ours.safetensors"}} {
+		if err := cluster.Commit(t.Context(), d.Propose, &catalogue.Put{Model: catalogue.Model{ID: id, Wanted: 1}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	given, err := d.give(t.Context(), ask{Actor: "mia", Workflow: comfy.Pack([]byte(`{"nodes":[{"widgets_values":["mine.safetensors","ours.safetensors",""]}]}`))})
+	if err != nil || strings.Join(given.PrivateModels, " ") != "mine.safetensors" {
+		t.Errorf("the sender is told %+v, %v", given, err)
 	}
 }

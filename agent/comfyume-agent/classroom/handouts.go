@@ -51,6 +51,9 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 	if len(given.Problems) > 0 {
 		lacks += "\nThe workflow will open with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI, then resend the handout"
 	}
+	if len(given.PrivateModels) > 0 {
+		lacks += "\nParticipants can't run the workflow until you share these personal models with everyone: " + strings.Join(given.PrivateModels, ", ")
+	}
 	if given.KeysRemoved {
 		lacks += "\nAPI keys were removed from the workflow. Participants need their own to run it"
 	}

@@ -68,8 +68,9 @@ export const push = can(async (names) => {
       box.close(); // A warning would otherwise be shown inside the dialog, and close with it.
       const lacks = answer.missing?.length ? ` These input files couldn't be found and weren't sent: ${answer.missing.join(", ")}.` : "";
       const misplaced = answer.problems?.length ? ` The workflow will open with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
+      const unshared = answer.private_models ? ` Participants can't run it until you select Share with everyone for these personal models: ${answer.private_models.join(", ")}.` : "";
       const keys = answer.keys_removed ? " API keys were removed, so participants need their own to run it." : "";
-      return toast(`“${workflowTitle(view, handout.name)}” sent to ${everybody(names)}.${keys}${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
+      return toast(`“${workflowTitle(view, handout.name)}” sent to ${everybody(names)}.${keys}${lacks}${misplaced}${unshared}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced || unshared) });
     },
   });
 });
