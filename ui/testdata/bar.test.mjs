@@ -213,6 +213,36 @@ test("a continued shot keeps its place when another shot is selected while it is
   assert.deepEqual([sent, bar.target, bar.prompt], [[shots[0]], shots[1], "Gulls"]);
 });
 
+test("the bar follows a reference that is renamed, removed and restored", async () => {
+  const { film } = await openKeeper(),
+    red = { name: "Red", value: "picture-5.png" };
+  const shownWith = async (...references) => {
+    gateway.films[film].references = references;
+    await load();
+    const { label, value } = bar.plan.files.get(field("reference"));
+    return [label, value];
+  };
+  await shownWith(red);
+  await bar.use({ kind: "image", value: red.value, label: red.name, reference: true });
+  assert.deepEqual(await shownWith({ ...red, name: "Crimson" }), ["Crimson", "picture-5.png"]);
+  assert.equal((await shownWith())[1], "picture-1.png");
+  assert.deepEqual(await shownWith(red), ["Red", "picture-5.png"]);
+  await shownWith({ name: "Red", value: "picture-6.png" });
+  assert.equal((await driver.queue())[0].reference, "picture-1.png");
+});
+
+test("Cancel discards the prompt that was typed for variations", async () => {
+  await openKeeper();
+  const [take] = await driver.queue(),
+    begin = () => bar.begin({ mode: "variations", take: takeOf(take) });
+  await begin();
+  const { prompt } = bar;
+  bar.setPrompt("Abandoned");
+  await bar.cancelTask();
+  await begin();
+  assert.equal(bar.prompt, prompt);
+});
+
 test("the prompts and references that b4701f08 kept survive, and its remembered defaults don't", async () => {
   const { film, shots } = await openKeeper(),
     { version } = gateway.saved["workflows/Keeper.json"];
@@ -227,6 +257,7 @@ test("the prompts and references that b4701f08 kept survive, and its remembered 
     [`shot ${shots[0]}`, { prompt: "Unsent fog", plan: "Boats", sent: false, settings: settings({ value: "picture-6.png" }) }],
   ];
   storage.set("workshop.drafts", JSON.stringify({ owner: "ann", entries }));
+  gateway.films[film].references = [{ name: "The keeper", value: "picture-5.png" }];
   await loadPage(film);
   const shownFor = async (shot) => {
     await bar.open(shot);
