@@ -126,6 +126,14 @@ func TestNobodyElseSeesOrCancelsADraftsRender(t *testing.T) {
 	f.wantWork(jobs.Pending)
 }
 
+func TestMyFilesCancelsOnlyTheRenderOfTheDraftThatItDeletes(t *testing.T) {
+	f, draft, _ := withQueuedRender(t)
+	f.renderInFull(f.newShot(nil), true)
+	file := f.files[draft]
+	f.post(ann, "/workshop/files", "file="+file.sum+"|output||"+file.name).want(t, 303)
+	f.wantWork(jobs.State(dailies.Waiting))
+}
+
 func TestLateUndoSaysWhatItLeftOut(t *testing.T) {
 	f, draft, _ := withQueuedRender(t)
 	f.send("takes/remove", map[string]any{"ids": []string{draft}}) // The gateway remembers nothing, as after a restart.

@@ -127,7 +127,7 @@ func (g *films) routes() []route {
 		{"GET", "/workshop/cut/clips/{id}", reads, 0, g.cut.Clip},
 
 		{"GET", "/workshop/files", reads, 0, g.media.FilesPage},
-		{"POST", "/workshop/files", writes, media.MaxPicked, g.media.RemoveFiles},
+		{"POST", "/workshop/files", writes, media.MaxPicked, g.dependents.CancelRenders(g.media.RemoveFiles)},
 		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", patched(g.uploads.List))},
 		{"POST", "/workshop/uploads", writes, uploads.MaxAsked, g.uploads.Begin},
 		{"PUT", "/workshop/uploads/{id}", writes, uploads.Part, g.uploads.Put},

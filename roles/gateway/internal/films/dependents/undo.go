@@ -12,10 +12,12 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -63,12 +65,28 @@ func (s *Service) RemoveTakes(c *web.Call) {
 	if !c.Read(&r) {
 		return
 	}
-	items, exists := s.ofTakes(c, r.IDs), map[string]bool{}
-	for _, t := range s.Takes.All(c) {
-		exists[t.ID] = true
-	}
+	items, exists := s.ofTakes(c, r.IDs), s.takeIDs(c)
 	r.IDs = slices.DeleteFunc(r.IDs, func(id string) bool { return !exists[id] }) // Only real IDs are remembered.
 	s.remove(c, r, items, s.Takes.Remove)
+}
+
+// CancelRenders wraps a handler that permanently deletes files, and cancels the full renders of the drafts among them.
+func (s *Service) CancelRenders(handle func(*web.Call)) func(*web.Call) {
+	return func(c *web.Call) {
+		before := s.takeIDs(c)
+		handle(c)
+		after := s.takeIDs(c)
+		s.cancel(c, slices.DeleteFunc(s.work(c), func(it item) bool { return !before[it.draft()] || after[it.draft()] }))
+	}
+}
+
+func (s *Service) takeIDs(c *web.Call) map[string]bool {
+	ids := map[string]bool{}
+	s.Tables.Files(func(t *files.Table) {
+		t.Results(c.User, func(f *files.File) { ids[takes.FileID(f)], ids[takes.SequenceID(f)] = true, true })
+	})
+	delete(ids, "")
+	return ids
 }
 
 // RestoreTakes is POST /workshop/takes/restore.
@@ -108,6 +126,11 @@ func (s *Service) remove(c *web.Call, r request, items []item, handle func(*web.
 			deletes[key(it.owner)] = undoEntry{s.Now(), append(deletes[key(it.owner)].items, it)}
 		}
 	})
+	s.cancel(c, items)
+}
+
+// cancel replaces the response if it fails.
+func (s *Service) cancel(c *web.Call, items []item) {
 	cancel := &jobs.Cancel{Reason: jobs.Because(jobs.WhyCancelled, c.User)}
 	var commands []cluster.Command
 	for _, it := range items {
