@@ -243,6 +243,85 @@ test("Cancel discards the prompt that was typed for variations", async () => {
   assert.equal(bar.prompt, prompt);
 });
 
+/** Queues jobs that fail, with the prompt or change that each step makes. */
+async function fail(...steps) {
+  gateway.fails = true;
+  for (const change of steps) {
+    if (typeof change === "string") driver.type(change);
+    else await change();
+    await driver.queue();
+  }
+  gateway.fails = false;
+}
+
+const promptOfFailure = ({ prompt_id: id }) => gateway.jobs.find((job) => job.id === id).values.action;
+
+/** Selects Edit and retry on a failure's tile. All of the failures have one cause. */
+function editFailure(prompt) {
+  const failure = state.failures.find((one) => promptOfFailure(one) === prompt);
+  return bar.editFailed([failure, ...state.failures.filter((one) => one !== failure)]);
+}
+
+const queuedPrompts = async () => (await driver.queue()).map(({ action }) => action);
+
+test("Edit and retry replaces only the failed takes that have the chosen one's prompt", async () => {
+  await openKeeper();
+  bar.set({ count: 2 });
+  await fail("Fog", "Rain");
+  await editFailure("Fog");
+  assert.deepEqual(await queuedPrompts(), ["Fog", "Fog"]);
+  assert.deepEqual(state.failures.map(promptOfFailure), ["Rain", "Rain"]);
+});
+
+test("failed variations of a prompt are edited one at a time", async () => {
+  await openKeeper();
+  const [take] = await driver.queue();
+  await fail(async () => {
+    await bar.begin({ mode: "variations", take: takeOf(take) });
+    bar.set({ vary: { node: "1", widget: "action", values: ["Fog", "Rain", "Snow", "Hail"] } });
+  });
+  await editFailure("Rain");
+  assert.deepEqual(await queuedPrompts(), ["Rain"]);
+  assert.deepEqual(state.failures.map(promptOfFailure), ["Hail", "Snow", "Fog"]);
+});
+
+test("an unsent prompt gives way to a failed one, and returns once that is queued", async () => {
+  const { film } = await openKeeper();
+  await fail("Fog");
+  driver.type("Half a sen");
+  await editFailure("Fog");
+  assert.equal(bar.prompt, "Fog");
+  driver.type("Fog, thinner");
+  await loadPage(film);
+  assert.deepEqual([await queuedPrompts(), bar.prompt], [["Fog, thinner"], "Half a sen"]);
+  await loadPage(film);
+  assert.deepEqual([await queuedPrompts(), bar.prompt], [["Half a sen"], "Half a sen"]);
+});
+
+test("the shape of a failed job's custom size doesn't reach later takes", async () => {
+  const { shots } = await openKeeper();
+  await driver.choose("Video template");
+  bar.set({ custom: ["2048", "2048"] });
+  await fail("Fog", "Rain");
+  await editFailure("Fog");
+  assert.deepEqual(bar.plan.sides, ["2048", "2048"]);
+  driver.set("size", "full");
+  await driver.queue();
+  await bar.open(shots[1]);
+  assert.deepEqual(bar.plan.sides, ["384", "216"]);
+});
+
+test("variations that weren't queued keep their values after a reload", async () => {
+  const { film } = await openKeeper(),
+    [take] = await driver.queue(),
+    begin = () => bar.begin({ mode: "variations", take: takeOf(take) });
+  await begin();
+  bar.set({ count: 2, vary: { node: "1", widget: "action", values: ["Fog", "Rain", "Boats", "Boats"] } });
+  await loadPage(film);
+  await begin();
+  assert.deepEqual(await queuedPrompts(), ["Fog", "Rain"]);
+});
+
 test("the prompts and references that b4701f08 kept survive, and its remembered defaults don't", async () => {
   const { film, shots } = await openKeeper(),
     { version } = gateway.saved["workflows/Keeper.json"];

@@ -36,6 +36,8 @@ export class FakeGateway {
   jobs = [];
   takes = [];
   failures = [];
+  /** Whether every job fails. */
+  fails = false;
   #count = 0;
 
   save(name, values) {
@@ -81,8 +83,8 @@ export class FakeGateway {
     const id = `job-${++this.#count}`,
       job = { id, template: source.template, version: source.version, filled: source.filled, values, shot, isDraft, latentsOf };
     this.jobs.push(job);
-    if (values.start?.replace(" cropped frame 1", "") === corruptPicture)
-      return void this.failures.unshift({ prompt_id: id, workflow_id: shot, from_saved: Boolean(job.version) });
+    if (values.start?.replace(" cropped frame 1", "") === corruptPicture || this.fails)
+      return void this.failures.unshift({ prompt_id: id, workflow_id: shot, from_saved: Boolean(job.version), batch: source.batch });
     this.takes.unshift({
       ...{
         id: (job.take = `take-${id}`),
@@ -102,13 +104,14 @@ export class FakeGateway {
   }
 
   #queue(request) {
-    const source = { ...this.#source(request), filled: request.prompt_field },
+    const source = { ...this.#source(request), filled: request.prompt_field, batch: `batch-${this.jobs.length}` },
       before = this.jobs.length;
     if (request.template && request.version !== source.version) return { error: { message: "This workflow has just been saved again." } };
     if (request.draft && !hasStages(source)) return { error: { message: "This workflow can't make a draft." } };
     for (let i = 0; i < request.count; i++) {
       const values = { ...source.values, ...Object.fromEntries(request.values.map(({ widget, value }) => [widget, value])) };
       if (request.new_seeds) values.seed = String(1000 + ++this.#count);
+      if (request.vary) values[request.vary.widget] = request.vary.values[i];
       this.#run(source, values, request.shot?.id ?? source.shot, request.draft ?? Boolean(source.isDraft));
     }
     return { jobs: this.jobs.slice(before).map(({ id }) => id) };

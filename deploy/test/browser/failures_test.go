@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -49,4 +50,37 @@ func TestFailedJobStaysOnTheFilmPage(t *testing.T) {
 	press(p, "Retry Shot <3> rooftop")
 	rows("0")
 	wait(p, `[data-job=waiting] [aria-label="Cancel 1 take of Shot <3> rooftop"]`)
+}
+
+func TestEditAndRetryRunsTheChosenPrompt(t *testing.T) {
+	t.Parallel()
+	_, ann, p := emptyFilm(t)
+	upload(t, ann, nil, "corrupt.png", []byte("\x89PNG\r\n\x1a\n and no more"))
+	upload(t, ann, nil, "pier.png", photo(t, 0))
+	const failed = `document.querySelectorAll("[data-job=failed]").length`
+	chooseTemplate(p, "sketch_image_to_video")
+	typePrompt(p, "Fog")
+	chooseInput(p, "corrupt.png")
+	p.Text(`Object.assign(document.querySelector(".prompt-bar [name=count]"), { value: 2 }).dispatchEvent(new Event("change")), ""`)
+	queueFromBar(p)
+	becomes(t, p, failed, "2")
+	p.ClickOn(".prompt-bar .text textarea", 1)
+	typePrompt(p, "Rain")
+	queueFromBar(p)
+	becomes(t, p, failed, "4")
+	p.ClickOn(".prompt-bar .text textarea", 1)
+	typePrompt(p, "Half a sen")
+
+	p.Text(`[...document.querySelectorAll("[aria-label='Edit and retry']")].at(-1).click(), ""`)
+	becomes(t, p, barPrompt, "Fog")
+	p.WaitText("Your unsent prompt will return")
+	chooseInput(p, "pier.png")
+	queueFromBar(p)
+	becomes(t, p, barPrompt, "Half a sen")
+	becomes(t, p, failed, "2")
+	for _, take := range waitForTakes(t, ann, 2) {
+		if !strings.HasPrefix(take.Prompt, "Fog") {
+			t.Errorf("a retry has the prompt %q", take.Prompt)
+		}
+	}
 }

@@ -262,6 +262,8 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	for i, width := range []string{"128", "192", "256"} {
 		set(fmt.Sprint("value-", i+1), width)
 	}
+	p.Goto(a.URL + "/user001/workshop/film?variations=" + first.ID) // The values are kept until they are queued.
+	becomes(t, p, `[...document.querySelectorAll(".prompt-bar :is([name=vary], [name^=value-]:enabled)")].map((e) => e.value).sort()`, "128,192,256,Width")
 	onPhoneAndLaptop(t, p, "vary-setting")
 	p.Click("^Queue 3 takes$")
 	for _, take := range waitForTakes(t, ann, 5)[:3] {

@@ -171,5 +171,6 @@ export function overridesOfTake(take, origin, film, promptKey) {
     ownSeconds(take) === ownSeconds(origin) ||
     (take.frames && String(framesFor(ownSeconds(origin), take.timing.fps, take.timing, take.frames)) === take.frames.value);
   const seconds = ownSeconds(take) && (hasOwnLength ? null : ownSeconds(take));
+  if (size.custom?.length === 2) known.ratio = null; // A custom size isn't a choice of shape for other takes.
   return toStored(origin, { ...known, seconds, values: Object.fromEntries(values.map((field) => [keyOf(field), field.value])) }, film);
 }

@@ -7,6 +7,7 @@ import { filmID } from "../parts/gate.js";
 /**
  * @typedef {object} Draft
  * @property {string} [prompt]
+ * @property {string[]} [prompts] Unsent ones that a failed job's prompt displaced, newest first.
  * @property {string} [plan] The shot's planned prompt at the time.
  * @property {Stored} [overrides]
  * @property {Stored[]} [used] Each workflow's last overrides, oldest first.
@@ -22,7 +23,7 @@ import { filmID } from "../parts/gate.js";
 const maxDrafts = 400;
 
 /** @type {(key: string) => string} Each film has its own target, recent settings and new shot. */
-const inFilm = (key) => (["target", "recent", "shot "].includes(key) && (filmID() || "first") !== "first" ? `${filmID()} ${key}` : key);
+const inFilm = (key) => (["target", "recent", "shot ", "unsent "].includes(key) && (filmID() || "first") !== "first" ? `${filmID()} ${key}` : key);
 
 /**
  * Converts the settings that release b4701f08 stored. It also stored every workflow's own length and files, so this

@@ -221,8 +221,9 @@ export const dismissFailures = (ids) =>
   saveEdit("failures/dismiss", { ids }, (view) => (view.failures = view.failures.filter((job) => !ids.includes(job.prompt_id))));
 
 /** @type {(job: any, failures: any[], title: string, bar: PromptBar) => HTMLElement} The failures have this job's cause. */
-function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected, paid, removed }, failures, title, bar) {
-  const all = failures.map((failure) => failure.prompt_id).reverse();
+function failed(job, failures, title, bar) {
+  const { prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected, paid, removed } = job,
+    all = failures.map((failure) => failure.prompt_id).reverse();
   const dismiss = (/** @type {string[]} */ ids) => {
     const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
     act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo)));
@@ -237,7 +238,7 @@ function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_reje
     );
   const retry = async (/** @type {string[]} */ ids) => {
     if (await bar.editIfOutdated(failures.filter((failure) => ids.includes(failure.prompt_id)))) return;
-    const sources = ids.map((job) => ({ job }));
+    const sources = ids.map((one) => ({ job: one }));
     if (paid && !(await confirmPrice(sources, ids.length > 1 ? `Retry all ${ids.length}` : "Retry", reason))) return;
     if (keyRejected && !(await (await loadKeyDialog()).replaceRejectedKey(at))) return;
     for (const one of ids) await send(`failures/${encodeURIComponent(one)}/retry`, {}, () => toast(`Queued ${title} again.`));
@@ -256,7 +257,7 @@ function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_reje
       button(el("span", "Edit", el("span.long-label", " and retry")), {
         acts: true,
         label: "Edit and retry",
-        press: () => bar.editFailed(failures),
+        press: () => bar.editFailed([job, ...failures.filter((other) => other.prompt_id !== id)]),
       }),
       button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: () => act(retry([id])) }),
       close,

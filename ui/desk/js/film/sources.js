@@ -1,4 +1,5 @@
 // Reads the form of a workflow, which a "file" names: a template's, workflows/NAME.json if it is saved, or takes/ID.
+import { isSeed } from "../form/form-model.js";
 import { getLatest } from "../parts/changes.js";
 
 /** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, paid?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
@@ -85,6 +86,19 @@ export async function readEarlier({ take, job }, isOffered, read = readWorkflow)
     next: [same, earlier].find(takesStartImage),
     isStock: isCurrent && !version && !changed.length,
   };
+}
+
+/** @type {(failures: any[]) => Promise<string[]>} Returns the IDs of the first failed job, and of those of its batch that only have other seeds. */
+export async function readAlike([first, ...others]) {
+  const ids = [first, ...others.filter(({ batch }) => batch && batch === first.batch)].map((failure) => failure.prompt_id);
+  if (ids.length === 1) return ids;
+  const values = await Promise.all(
+    ids.map(async (job) => {
+      const { response } = await readSource({ job });
+      return JSON.stringify([...response.fields, ...response.others].map((field) => isSeed(field) || field.value));
+    }),
+  );
+  return ids.filter((_, i) => values[i] === values[0]);
 }
 
 /**

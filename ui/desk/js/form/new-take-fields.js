@@ -1,6 +1,6 @@
 // The controls for the settings in a take's form. input-picker.js has those for files.
 import { el } from "../parts/dom.js";
-import { isNumber, isSeed } from "./form-model.js";
+import { isNumber, isSeed, keyOf } from "./form-model.js";
 
 /** @typedef {import("./form-model.js").Field} Field */
 /** @typedef {{node: HTMLElement, input: HTMLInputElement, show: (value: string) => void}} Control */
@@ -173,7 +173,12 @@ export class VaryControl {
     );
     for (const type of ["input", "change"]) this.values.addEventListener(type, () => report(selected()));
     this.node = el("label", el("span", "Vary"), chooser);
-    this.start = () => report(this.#draw(selected()));
+    /** @param {import("./take-plan.js").Overrides["vary"]} [earlier] What was entered, but not queued. */
+    this.start = (earlier) => {
+      const index = earlier ? settings.findIndex((field) => keyOf(field) === keyOf(earlier)) : -1;
+      if (index >= 0) chooser.selectedIndex = index + 1;
+      report(this.#draw(selected(), index >= 0 ? earlier.values : []));
+    };
   }
 
   /** @param {number} count */
@@ -181,11 +186,11 @@ export class VaryControl {
     for (const [i, input] of this.#inputs.entries()) input.parentElement.hidden = input.disabled = i >= count;
   }
 
-  /** @type {(field: Field | undefined) => Field | undefined} Adds an input for each variation that there can be. */
-  #draw(field) {
+  /** @type {(field: Field | undefined, values?: string[]) => Field | undefined} Adds an input for each variation that there can be. */
+  #draw(field, values = []) {
     const others = (field?.choices ?? ["true", "false"]).filter((choice) => choice !== field?.value);
     this.#inputs = Array.from({ length: field ? maxTakes : 0 }, (_, i) => {
-      const input = inputFor(field, isNumber(field) ? "" : field.kind === "text" ? field.value : (others[i] ?? field.value));
+      const input = inputFor(field, values[i] ?? (isNumber(field) ? "" : field.kind === "text" ? field.value : (others[i] ?? field.value)));
       if (isNumber(field)) input.placeholder = `Now ${field.value}`;
       return Object.assign(input, { name: `value-${i + 1}`, required: field.kind !== "text" });
     });

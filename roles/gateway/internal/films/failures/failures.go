@@ -39,7 +39,8 @@ type failure struct {
 	Prompt   string `json:"prompt_id"`
 	Title    string `json:"title"`
 	Workflow string `json:"workflow_id,omitempty"`
-	At       int64  `json:"at"` // milliseconds since 1970
+	Batch    string `json:"batch,omitempty"` // the same for jobs that were queued together
+	At       int64  `json:"at"`              // milliseconds since 1970
 	// FromSaved reports that Film made the job from a saved workflow, which may have changed since, and not from a take.
 	FromSaved bool `json:"from_saved,omitempty"`
 	Paid      bool `json:"paid,omitempty"` // a retry may cost money
@@ -58,7 +59,7 @@ func (h *Handler) List(c *web.Call) {
 			j = redact.Job(c, h.Jobs, j)
 			origin := j.Recipe.Provenance
 			fromSaved := strings.HasPrefix(origin.Template, "workflows/") && origin.VariedFrom == "" && origin.FinalOf == ""
-			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, fromSaved, j.APINodes, j.Hidden, explain(jobview.Failure(&j), &j, charged)})
+			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, origin.Batch, j.Ended, fromSaved, j.APINodes, j.Hidden, explain(jobview.Failure(&j), &j, charged)})
 		}
 	}
 	c.Answer(map[string]any{"failures": list})
