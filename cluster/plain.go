@@ -16,6 +16,20 @@ func Plain(s string, n int) string {
 	return Shorten(s, max(0, n-len("…"))) + "…"
 }
 
+// CheckLength refuses typed text of more than n bytes, which would otherwise be cut short. A page's field
+// limits characters instead, so it lets through longer text in most scripts. noun names the text.
+func CheckLength(noun, text string, n int) error {
+	excess := utf8.RuneCountInString(text[len(Clip(text, n)):])
+	if excess == 0 {
+		return nil
+	}
+	unit := "characters"
+	if excess == 1 {
+		unit = "character"
+	}
+	return Errorf(Invalid, "This %s is too long. Shorten it by %d %s.", noun, excess, unit)
+}
+
 const (
 	nonJoiner      = '\u200c'
 	joiner         = '\u200d'

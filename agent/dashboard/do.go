@@ -52,6 +52,9 @@ func (v *Core) pause(ctx context.Context, in pauseRequest) error {
 			return err
 		}
 	}
+	if err := cluster.CheckLength("reason", in.Why, state.MaxPauseReason); err != nil {
+		return err
+	}
 	return v.commit(ctx, &state.SetPause{Scope: scope, Undo: in.Verb == status.ResumeQueue, Why: in.Why})
 }
 

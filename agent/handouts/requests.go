@@ -115,6 +115,9 @@ func askOf(ctx context.Context, in Request) (ask, error) {
 	if actor == "" {
 		return ask{}, cluster.Errorf(cluster.Unauthorized, "sign in first")
 	}
+	if err := cluster.CheckLength("note", in.Note, classroom.MaxNote); err != nil {
+		return ask{}, err
+	}
 	if len(in.Picture) > 0 {
 		if in.Workflow = web.WorkflowInPNG(in.Picture); in.Workflow == nil {
 			return ask{}, cluster.Errorf(cluster.Invalid, "There is no workflow in this image. Use a PNG file saved by ComfyUI. Editing it in another app can remove the workflow.")

@@ -7,7 +7,16 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/ahelme/comfyume/cluster"
 )
+
+func TestNoteIsRefusedRatherThanCutShort(t *testing.T) {
+	_, err := askOf(cluster.ActedBy(t.Context(), "mia"), Request{Note: strings.Repeat("я", 251), From: "workflows/a.json"})
+	if err == nil || !strings.Contains(err.Error(), "by 1 character.") {
+		t.Errorf("got %v", err)
+	}
+}
 
 func TestUploadedFileIsDecoded(t *testing.T) {
 	for file, want := range map[string]string{

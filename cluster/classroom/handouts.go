@@ -99,10 +99,10 @@ const (
 	MaxData     = 256 << 10 // bytes; as much as a job's body, so what can be queued can be handed out
 	MaxInputs   = 50
 	MaxName     = 100 // bytes
+	MaxNote     = 500 // bytes
 	maxPath     = 500
 	maxForm     = 64
 	maxForms    = 1000 // of one lesson; it forgets the oldest
-	maxNote     = 500
 )
 
 // Handouts are all that stand, by number. Their Data must not be changed.
@@ -192,7 +192,7 @@ func (c *HandOut) plan(t *Table, now int64, actor string) (func() any, error) {
 	return func() any {
 		t.number++
 		h.Number, h.At, h.Actor, h.Opened, h.Step, h.Lesson = t.number, now, actor, nil, 0, ""
-		h.Note = cluster.Clip(h.Note, maxNote)
+		h.Note = cluster.Clip(h.Note, MaxNote)
 		if c.Lesson != 0 {
 			next := *l // a snapshot may have the old one
 			next.Steps++

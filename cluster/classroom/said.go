@@ -47,8 +47,8 @@ func (RaiseHand) Kind() cluster.Kind { return KindHand }
 
 // Bounds of what is said.
 const (
-	maxSaid = 50 // sentences kept, the newest
-	maxText = 500
+	maxSaid = 50  // sentences kept, the newest
+	MaxText = 500 // bytes, of a message or a question
 )
 
 // Said is what was said last, the oldest first.
@@ -74,8 +74,8 @@ func (c *Say) plan(t *Table, now int64, actor string) (func() any, error) {
 		return func() any { t.said = slices.Delete(slices.Clone(t.said), i, i+1); return nil }, nil
 	}
 	text := strings.TrimSpace(c.Text)
-	if text == "" || len(text) > maxText || !utf8.ValidString(text) {
-		return nil, cluster.Errorf(cluster.Invalid, "A message must be 1 to %d characters long (fewer with accents or emoji).", maxText)
+	if text == "" || len(text) > MaxText || !utf8.ValidString(text) {
+		return nil, cluster.Errorf(cluster.Invalid, "A message must be 1 to %d characters long (fewer with accents or emoji).", MaxText)
 	}
 	if slices.ContainsFunc(c.To, func(u cluster.User) bool { return !u.Valid() }) {
 		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
@@ -100,7 +100,7 @@ func (c *RaiseHand) plan(t *Table, now int64, _ string) (func() any, error) {
 			delete(t.hands, c.User)
 			return nil
 		}
-		h := Hand{User: c.User, At: now, Text: cluster.Clip(strings.TrimSpace(c.Text), maxText)}
+		h := Hand{User: c.User, At: now, Text: cluster.Clip(strings.TrimSpace(c.Text), MaxText)}
 		if was, up := t.hands[c.User]; up {
 			h.At = was.At
 		}

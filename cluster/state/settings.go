@@ -73,8 +73,8 @@ func (SetPause) Kind() cluster.Kind { return KindSetPause }
 
 // Bounds of the settings.
 const (
-	maxPauses = 500
-	maxWhy    = 200
+	maxPauses      = 500
+	MaxPauseReason = 200 // bytes
 )
 
 // Settings are the workshop's own, the same for all nodes.
@@ -142,7 +142,7 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 				s.Pauses = slices.Delete(slices.Clone(s.Pauses), at, at+1)
 				return nil
 			}
-			p := Pause{Scope: c.Scope, At: now, Actor: actor, Why: cluster.Clip(c.Why, maxWhy)}
+			p := Pause{Scope: c.Scope, At: now, Actor: actor, Why: cluster.Clip(c.Why, MaxPauseReason)}
 			if paused {
 				s.Pauses = slices.Clone(s.Pauses)
 				s.Pauses[at] = p

@@ -127,6 +127,40 @@ func TestHand(t *testing.T) {
 	w.post(ann, "/workshop/hand", `nonsense`).want(t, 400)
 }
 
+func TestQuestionIsKeptWholeOrRefused(t *testing.T) {
+	w := open(t, options{visited: true})
+	var c standing
+	question := strings.Repeat("я", 200)
+	w.post(ann, "/workshop/hand", `{"text":"`+question+`"}`).want(t, 200).json(t, &c)
+	if c.Hand.Text != question {
+		t.Errorf("the question became %q", c.Hand.Text)
+	}
+	if a := w.post(ann, "/workshop/hand", `{"text":"`+strings.Repeat("語", 200)+`"}`).want(t, 400); !strings.Contains(a.body, "by 34 characters") {
+		t.Errorf("the refusal is %s", a.body)
+	}
+}
+
+func TestUnreadMessageOutlastsNewerOnes(t *testing.T) {
+	w := open(t, options{visited: true})
+	for i := range 15 {
+		w.do(&classroom.Say{Text: strings.Repeat("!", i+1)})
+	}
+	var c standing
+	w.get(ann, "/workshop/class").want(t, 200).json(t, &c)
+	if len(c.Said) != 15 {
+		t.Fatalf("%d of 15 unread messages are listed", len(c.Said))
+	}
+	var read []int64
+	for _, message := range c.Said[:14] {
+		read = append(read, message.At)
+	}
+	w.post(ann, "/api/settings/Workshop.Read", string(mustJSON(t, read))).want(t, 200)
+	w.get(ann, "/workshop/class").want(t, 200).json(t, &c)
+	if len(c.Said) != 11 || c.Said[10].Text != "!" {
+		t.Errorf("got %+v, want the newest ten and the unread one", c.Said)
+	}
+}
+
 // The stock frontend loads our script like one of a pack of custom nodes. What a machine
 // says of a job never passes for the instructor's word.
 func TestClassScript(t *testing.T) {

@@ -73,6 +73,7 @@ func TestTakes(t *testing.T) {
 
 	w.post(ann, "/workshop/takes/mark", `{"ids":["`+all[0].ID+`","`+all[2].ID+`","nothing"],"mark":"star"}`).want(t, 200)
 	w.post(ann, "/workshop/takes/note", `{"id":"`+all[0].ID+`","note":" warmer \n light"}`).want(t, 200)
+	w.post(ann, "/workshop/takes/note", `{"id":"`+all[0].ID+`","note":"`+strings.Repeat("я", 251)+`"}`).want(t, 400) // It would be cut short.
 	w.post(ann, "/workshop/takes/mark", `{"ids":["`+all[2].ID+`"],"mark":"best"}`).want(t, 400)
 	for _, path := range []string{"/workshop/takes/mark", "/workshop/takes/note"} { // bob names ann's
 		w.post(bob, path, `{"ids":["`+all[0].ID+`"],"id":"`+all[0].ID+`","mark":"reject"}`).want(t, 404)

@@ -17,15 +17,15 @@ import (
 // MaxHand bounds what comes with a hand, in bytes.
 const MaxHand = 4 << 10
 
-// maxHandText is how long what they write may be, in bytes.
-const maxHandText = 300
-
 // entry is about what one change of a hand takes in the log, in bytes.
 const entry = 4 << 10
 
 // raise puts the caller's hand up, or down with undo.
 func (s *Seats) raise(c *web.Call, text string, undo bool) error {
-	text = cluster.Plain(text, maxHandText)
+	text = cluster.Plain(text, len(text))
+	if err := cluster.CheckLength("question", text, classroom.MaxText); err != nil {
+		return err
+	}
 	same := false
 	s.cfg.Classroom(func(t *classroom.Table) { h, up := t.Hand(c.User); same = undo && !up || !undo && up && h.Text == text })
 	if same {

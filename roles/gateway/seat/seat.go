@@ -143,7 +143,7 @@ type hand struct {
 
 // Bounds of what is told: older sentences are no news any more.
 const (
-	maxSaid     = 10
+	maxSaid     = 10 // Older messages are listed only while they are unread.
 	saidFor     = 12 * time.Hour
 	maxHandouts = 30
 	maxRead     = 100
@@ -182,7 +182,7 @@ func (s *Seats) of(u cluster.User) now {
 	since := s.cfg.Now().Add(-saidFor).UnixMilli()
 	s.cfg.Classroom(func(t *classroom.Table) {
 		for _, one := range slices.Backward(t.Said()) {
-			if one.For(u) && one.At > since && len(n.Said) < maxSaid {
+			if one.For(u) && one.At > since && (len(n.Said) < maxSaid || !slices.Contains(n.Read, one.At)) {
 				n.Said = append(n.Said, said{one.At, s.cfg.Called(one.Actor), one.Text})
 			}
 		}

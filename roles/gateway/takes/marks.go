@@ -137,7 +137,11 @@ func (d *Desk) Note(c *web.Call) {
 		c.Fail(errGone)
 		return
 	}
-	cmd := &takes.SetNote{User: c.User, Path: all[0].Place.Path(), Note: cluster.Plain(asked.Note, takes.MaxNote)}
+	cmd := &takes.SetNote{User: c.User, Path: all[0].Place.Path(), Note: cluster.Plain(asked.Note, len(asked.Note))}
+	if err := cluster.CheckLength("note", cmd.Note, takes.MaxNote); err != nil {
+		c.Fail(err)
+		return
+	}
 	// A sequence keeps its note on the first frame. Notes on other frames were shown as part of it.
 	cmds := []cluster.Command{cmd}
 	d.cfg.Tables.Takes(func(t *takes.Table, _ *files.Table) {
@@ -147,10 +151,6 @@ func (d *Desk) Note(c *web.Call) {
 			}
 		}
 	})
-	if len(cmds) > 1 && len(asked.Note) > takes.MaxNote { // shortening it would delete the notes of some frames
-		c.Fail(cluster.Errorf(cluster.Invalid, "This note is too long to save because it combines the notes from every frame in the sequence. Shorten it to about %d characters.", takes.MaxNote))
-		return
-	}
 	d.commit(c, len(cmd.Path)+len(cmd.Note), cmds...)
 }
 

@@ -82,7 +82,7 @@ export const say = can((names, text = "", { hand = 0 } = {}) =>
       to(names),
       el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
       hand > 0 && el("label.inline", el("input", { type: "checkbox", checked: true }), "Lower their hand"),
-      el("p.quiet.small", "The message appears in Film and ComfyUI immediately and stays for up to 12 hours, or until they dismiss it."),
+      el("p.quiet.small", "The message appears in Film and ComfyUI immediately and stays for up to 12 hours, or until they dismiss it. Only the last 50 messages are kept."),
     ],
     do: async (box) => {
       const field = box.querySelector("textarea");
