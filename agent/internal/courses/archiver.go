@@ -91,6 +91,9 @@ func (a *Archiver) archive(ctx context.Context) error {
 	if !a.Machine.Course().Due(cluster.Now().UnixMilli()) {
 		return nil
 	}
+	if err := a.saveLessons(ctx); err != nil {
+		return err
+	}
 	key, err := backup.NewKey()
 	if err != nil {
 		return fmt.Errorf("could not generate the archive's key: %w", err)

@@ -22,6 +22,8 @@ import { releaseRental } from "./replace.js";
 export const course = () => view.head?.course ?? { title: "", start: "", end: "" };
 
 const defaultAccessDays = 14;
+const archiveEffects =
+  "Archiving clears this course's costs, so note them first. Lesson steps are saved in the Lessons folder of your workflows.";
 
 export const editCourse = operation("course.edit", () => {
   const was = course();
@@ -190,6 +192,7 @@ export const endCourse = operation("course.end", () => {
         "Until then, you can reopen the course or change the date. Afterwards, participants and their work are archived to a verified backup. " +
           "Your own machines, models, templates, settings and your own workspace stay.",
       ),
+      el("p.quiet", archiveEffects),
       noBackupWarning(),
       billed,
     ],
@@ -234,6 +237,7 @@ export const archiveNow = operation("course.end", () =>
         "p.quiet",
         "You can restore any participant from the archive later. After this verification, it isn't checked again automatically.",
       ),
+      el("p.quiet", archiveEffects),
       noBackupWarning(),
     ],
     do: retryArchive,

@@ -10,7 +10,6 @@ import { assistant } from "../tab.js";
 import { clock, count, since } from "../words.js";
 import { act, ask, call, can, everybody } from "./do.js";
 
-const maxShown = 30;
 const keysNotice = "Recognised API keys are removed. Input files are sent unchanged, so a take that was made with a key still contains it.";
 
 /** flows are the workflows that can be sent: the instructor's own, the newest first, and the workshop's templates. */
@@ -47,7 +46,7 @@ export const push = can(async (names) => {
   const all = await flows();
   const file = el("input", { type: "file", accept: ".json,application/json", "aria-label": "Workflow from a file" });
   const note = el("input", { placeholder: "For example: try changing only the prompt", maxlength: 300 });
-  const own = all.length ? all.slice(0, maxShown).map(choice) : el("p", `${assistant ? "The instructor hasn't saved any workflows" : "You haven't saved any workflows in your ComfyUI"} yet. Choose a file instead.`);
+  const own = all.length ? all.map(choice) : el("p", `${assistant ? "The instructor hasn't saved any workflows" : "You haven't saved any workflows in your ComfyUI"} yet. Choose a file instead.`);
   const flow = el("div.stack", { role: "radiogroup", "aria-label": "Workflow" }, own);
   file.addEventListener("change", () => flow.querySelectorAll("input").forEach((r) => (r.checked = false)));
   flow.addEventListener("change", () => (file.value = ""));
