@@ -5,8 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
@@ -75,6 +77,10 @@ func TestChangesReachOnlyTheirOwnersSubscribedPages(t *testing.T) {
 	if got := changeMessages(classmate.all()); len(got) != 1 {
 		t.Errorf("a classmate got %v", got)
 	}
+	w.do(&classroom.PutTemplate{Name: "rain", Data: comfy.Pack([]byte(`{"nodes":[]}`))})
+	expect("workflows", "a new template")
+	w.do(&classroom.SetTemplateForm{Name: "rain", Form: classroom.TemplateForm{Opens: classroom.OpensAsForm}})
+	expect("workflows", "editing its form")
 	if got := changeMessages(canvas.all()); len(got) != 0 {
 		t.Errorf("a ComfyUI page got %v", got)
 	}

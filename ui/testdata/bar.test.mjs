@@ -322,6 +322,19 @@ test("variations that weren't queued keep their values after a reload", async ()
   assert.deepEqual(await queuedPrompts(), ["Fog", "Rain"]);
 });
 
+test("the bar follows a template that was replaced, and keeps what was entered", async () => {
+  await openKeeper();
+  await driver.choose("Video template");
+  driver.type("Fog");
+  driver.set("frames", 72);
+  const { form } = bar;
+  await bar.followWorkflow();
+  assert.equal(bar.form, form);
+  gateway.templateNode = "7";
+  await bar.followWorkflow();
+  assert.deepEqual([bar.plan.promptField.node, bar.prompt, driver.shown().frames], ["7", "Fog", 72]);
+});
+
 test("the prompts and references that b4701f08 kept survive, and its remembered defaults don't", async () => {
   const { film, shots } = await openKeeper(),
     { version } = gateway.saved["workflows/Keeper.json"];

@@ -38,6 +38,8 @@ export class FakeGateway {
   failures = [];
   /** Whether every job fails. */
   fails = false;
+  /** The ID of the class templates' only node. */
+  templateNode = "1";
   #count = 0;
 
   save(name, values) {
@@ -70,9 +72,10 @@ export class FakeGateway {
 
   #form(query) {
     const { values, isDraft, filled, ...source } = this.#source(query);
+    const node = source.template in stock ? this.templateNode : "1";
     const fields = Object.entries(definitions)
       .filter(([name]) => name in values)
-      .map(([name, field]) => ({ ...field, node: "1", widget: name, value: String(values[name]), filled: filled === `1 ${name}` }));
+      .map(([name, field]) => ({ ...field, node, widget: name, value: String(values[name]), filled: filled === `1 ${name}` }));
     const timing = values.frames && { fps: 24, adjustable: false, frame_step: 1, frame_offset: 0 };
     const stages = { two_stage: hasStages(source), draft: isDraft };
     return { ...source, ...stages, fields, others: [], seeded: true, timing, makes: timing ? "video" : "image", estimate: {} };

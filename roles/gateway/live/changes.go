@@ -20,7 +20,7 @@ type Work interface {
 
 // broadcastChanges calls sendChanges for the users whom a change may affect.
 func (h *Hub) broadcastChanges(ch cluster.Change) {
-	everyone := ch.Tables["all"]+ch.Tables["state"]+ch.Tables["lost"]+ch.Tables["catalogue"]+ch.Tables["dailies"] > 0
+	everyone := ch.Tables["all"]+ch.Tables["state"]+ch.Tables["lost"]+ch.Tables["catalogue"]+ch.Tables["dailies"]+ch.Tables["classroom"] > 0
 	hasJob := map[cluster.User]bool{}
 	for id := range ch.Jobs {
 		hasJob[id.User] = true

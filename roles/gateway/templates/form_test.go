@@ -159,6 +159,10 @@ func TestEditedFormSurvivesOnlyASimilarReplacement(t *testing.T) {
 	if _, labels, _ := formOf(t, l.do(put("shot", strings.Replace(shot, "rain", "fog", 1), true))); labels != "Negative prompt, Describe <it>, Start image, End image" {
 		t.Errorf("with another prompt: %s", labels)
 	}
+	renumbered := strings.NewReplacer(`{"id":3,`, `{"id":9,`, ",0,3,", ",0,9,", "[4,3,", "[4,9,").Replace(shot)
+	if form, labels, _ := formOf(t, l.do(put("shot", renumbered, true))); labels != "Negative prompt, Describe <it>, Start image, End image" || form.Fields[1].Node != "9" {
+		t.Errorf("with another node ID: %s, %+v", labels, form)
+	}
 	swapped := strings.NewReplacer("[12,-10,2,", "[12,-10,3,", "[13,-10,3,", "[13,-10,2,").Replace(shot)
 	if form, labels, _ := formOf(t, l.do(put("shot", swapped, true))); labels != derivedLabels || !form.Outdated || !form.OpensAsForm {
 		t.Errorf("with the two prompts swapped: %s, %+v", labels, form)

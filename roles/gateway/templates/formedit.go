@@ -48,6 +48,26 @@ func (f Field) purpose() string {
 	return string(f.Kind) + " " + cmp.Or(string(f.Role), f.control.NodeName)
 }
 
+// FindChosen returns the index of the field that the instructor chose, or -1. A replaced template may number its nodes
+// differently, so any node will do if only one field, and only one of the choices, has that widget and purpose.
+func FindChosen(all []Field, choices []classroom.FormField, chosen classroom.FormField, purpose func(Field) string) int {
+	at, matches := -1, 0
+	for i, f := range all {
+		if f.Widget == chosen.Widget && purpose(f) == chosen.Purpose {
+			if f.Node == chosen.Node {
+				return i
+			}
+			at, matches = i, matches+1
+		}
+	}
+	if matches > 1 || slices.ContainsFunc(choices, func(c classroom.FormField) bool {
+		return c.Node != chosen.Node && c.Widget == chosen.Widget && c.Purpose == chosen.Purpose
+	}) {
+		return -1
+	}
+	return at
+}
+
 // edited applies the instructor's changes, which may be nil, to the form of this version of a template.
 //
 // If the template has been replaced, the changes apply only if it still has every chosen field. Its
@@ -63,9 +83,11 @@ func (f Form) edited(edit *classroom.TemplateForm, version cluster.Ref) Form {
 	var fields []Field
 	for _, chosen := range edit.Fields {
 		at := findField(all, chosen.Node, chosen.Widget)
-		if replaced && (at < 0 || all[at].purpose() != chosen.Purpose) {
-			f.Outdated = true
-			return f
+		if replaced {
+			if at = FindChosen(all, edit.Fields, chosen, Field.purpose); at < 0 {
+				f.Outdated = true
+				return f
+			}
 		}
 		if at >= 0 { // its node type may be unavailable for now
 			fields = append(fields, all[at])

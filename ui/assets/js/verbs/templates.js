@@ -10,6 +10,12 @@ import { openDialog } from "./form.js";
 import { prepareTemplates } from "./prepare.js";
 
 /** @typedef {import("../views/templates.js").Template} Template */
+
+/** @param {string} name A template that has just been replaced. */
+async function warnOfLostFields(name) {
+  const [, form] = await get(`api/templates/form?${new URLSearchParams({ name })}`);
+  if (form?.outdated) toast("The new workflow lacks some of the fields you chose, so it has its default form. See Edit form.", { bad: true });
+}
 /** @typedef {API.Post["api/templates/read"]["request"]} Addition */
 
 const maxFile = 10 << 20; // what the server accepts
@@ -121,6 +127,7 @@ export async function review(addition, { position = "", unreadable = "", officia
       toast(
         answer.duplicate ? `You already have this template, as ${answer.title}.` : `${replace ? "Replaced" : "Added"} ${answer.title}.`,
       );
+      if (replace) warnOfLostFields(replace);
       unprepared ||= Boolean(answer.prepare);
       if (!position) prepareAdded();
       return true;

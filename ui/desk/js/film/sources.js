@@ -38,6 +38,21 @@ export function readWorkflow(file) {
   });
 }
 
+/** @type {(response: any) => string} A file's value is left out, because it depends on the participant's uploads. */
+const outlineOf = ({ fields = [], others = [] }) =>
+  JSON.stringify(
+    [...fields, ...others].map((/** @type {any} */ field) => {
+      const { node, widget, kind, label, listed, listed_label: listedLabel, value } = field;
+      return [node, widget, label, listed, listedLabel, isSeed(field) || ["image", "video", "audio"].includes(kind) || value];
+    }),
+  );
+
+/** @type {(file: string, before: any, after: any) => boolean} Compares two responses to GET new. A class template has no version. */
+export const hasChanged = (file, before, after) =>
+  isSaved(file)
+    ? before.version !== after.version || before.declined !== after.declined
+    : !after.declined && outlineOf(before) !== outlineOf(after);
+
 /** @type {Map<string, string>} The file that each take was made from, once its form has been read. */
 export const origins = new Map();
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -76,6 +77,14 @@ func (d *Detector) Versions(u cluster.User) map[string]uint64 {
 			if render.Job.ID.User == u {
 				films += d.hash(row{render.Job.ID, render.State, t.Night(0).Plan})
 			}
+		}
+	})
+	d.Tables.Classroom(func(t *classroom.Table) {
+		for _, template := range t.StoredTemplates() {
+			workflows += d.hash(row{template.Name, template.Changed})
+		}
+		for _, listing := range t.Listings() { // Its forms are replaced, never changed.
+			workflows += d.hash(row{listing.Name, listing.Form, listing.Settings, listing.Capture})
 		}
 	})
 	for _, model := range d.Tables.Catalogue().Models() {

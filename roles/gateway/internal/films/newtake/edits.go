@@ -92,7 +92,7 @@ func (src *source) parseValues(values []Value) (edits []edit, err error) {
 	for _, v := range values {
 		f, ok := src.find(v.Node, v.Widget)
 		if !ok {
-			return nil, invalid("This workflow has no %.60q setting that the Film page can change. Reload the form, or open the workflow in ComfyUI.", v.Widget)
+			return nil, invalid("This workflow has no %.60q setting that the Film page can change. Reload the page, or open the workflow in ComfyUI.", v.Widget)
 		}
 		id := inputID(f.Targets[0])
 		e := edit{setting{Node: id.Node, Input: id.Input, Name: f.Label}, literal(src.graph, id)}

@@ -113,9 +113,12 @@ func (src *source) hasOnePrompt(id string) bool {
 // markOwn reports false if the template has been replaced by one that has none of these fields.
 func (src *source) markOwn(chosen []classroom.FormField) bool {
 	found := len(chosen) == 0
+	others := make([]templates.Field, len(src.others))
+	for i, f := range src.others {
+		others[i] = f.Field
+	}
 	for position, c := range chosen {
-		at := slices.IndexFunc(src.others, func(f field) bool { return f.Node == c.Node && f.Widget == c.Widget && f.SettingKey() == c.Purpose })
-		if at >= 0 {
+		if at := templates.FindChosen(others, chosen, c, templates.Field.SettingKey); at >= 0 {
 			src.others[at].Listed, src.others[at].ListedLabel, found = position+1, c.Label, true
 		}
 	}
