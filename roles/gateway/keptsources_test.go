@@ -77,6 +77,24 @@ func TestATakesRecordingOutlastsTemporaryFiles(t *testing.T) {
 	}
 }
 
+func TestAReusedNameKeepsEveryTakesSource(t *testing.T) {
+	w, lines := openPaidWith(t, recordClass), []string{"the first line", "the second line", "the third line"}
+	var takes []string
+	for i, line := range lines {
+		takes = append(takes, w.makeTake(string(rune('a'+i)), recordGraph(w.record("line.wav", line, part{"overwrite", "", "true"})), ""))
+	}
+	w.do(&files.Expire{User: ann, Before: 1 << 62})
+	exported := slices.Collect(maps.Values(w.carried(ann, "")))
+	for i, take := range takes {
+		if details := w.get(ann, take).want(t, 200).body; strings.Contains(details, "deleted") || !slices.Contains(exported, lines[i]) {
+			t.Errorf("%q is lost: %s", lines[i], details)
+		}
+	}
+	if got := w.get(ann, "/view?type=temp&subfolder=audio&filename=line.wav").want(t, 200).body; got != lines[2] {
+		t.Errorf("the name finds %q", got)
+	}
+}
+
 func TestARecordingOverTheQuotaIsNotAFullQueue(t *testing.T) {
 	w := openPaidWith(t, recordClass)
 	w.do(&state.SetDisk{User: ann, Bytes: 5})

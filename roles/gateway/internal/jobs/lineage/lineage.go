@@ -187,6 +187,8 @@ func (x *Index) source(in Input) Source {
 	}
 	if kept := sources.KeptAt(place); x.stored[content{kept, in.Ref}] {
 		place = kept
+	} else if kept := sources.SupersededAt(place, in.Ref); place.Area == files.Temp && x.stored[content{kept, in.Ref}] {
+		place = kept
 	}
 	deleted := !x.stored[content{place, in.Ref}]
 	if place.Area == files.Output {
