@@ -27,7 +27,7 @@ func notParticipantData() map[string][]string {
 	return map[string][]string{
 		"refused":              refused,
 		"accepted and ignored": {"POST /free", "POST /workshop/probe/", "PATCH /internal/logs/subscribe", "POST /api/etn/workflow/{act}"},
-		"not stored":           {"cluster.Change.Users"},
+		"not stored":           {"cluster.Change.Users", "POST /workshop/repair"},
 		"the staff's": {
 			"POST /admin/{rest...}", "POST /workshop/capture", "POST /workshop/capture/next",
 			"people.PutAssistant", "people.RemoveAssistant", "people.Assistant.Name",

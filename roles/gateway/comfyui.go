@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -83,6 +84,7 @@ func (g *comfyAPI) userRoutes(body int64) []route {
 		{"POST", "/userdata/{file}", writes, body, g.userdata.PutUserdata},
 		{"DELETE", "/userdata/{file}", writes, body, g.userdata.DeleteUserdata},
 		{"POST", "/userdata/{file}/move/{dest}", writes, body, g.userdata.MoveUserdata},
+		{"POST", "/workshop/repair", reads, body, userdata.Repair},
 
 		{"GET", "/prompt", reads, 0, g.prompts.PromptInfo},
 		{"POST", "/prompt", writes, body, g.usesPage(course.PageComfyUI, g.prompts.Prompt)},

@@ -253,3 +253,48 @@ func TestEditsSurviveReplacingAndHidingTheirTemplate(t *testing.T) {
 		becomes(t, p, canvasTabs+`.filter((tab) => tab.isModified).map((tab) => tab.filename)`, want)
 	})
 }
+
+// olderSubgraph has a subgraph node as frontend 1.37 saves it, with the colour 111.
+const olderSubgraph = `{"nodes":[
+{"id":1,"type":"7b0c2a9e-3d41-4b7a-9c66-0e8f1b2d7a54","pos":[50,100],"size":[270,130],"inputs":[],"outputs":[{"name":"IMAGE","type":"IMAGE","links":[1]}],
+ "properties":{"proxyWidgets":[["-1","color"]]},"widgets_values":[111]},
+{"id":2,"type":"SaveImage","pos":[400,100],"size":[300,300],"inputs":[{"name":"images","type":"IMAGE","link":1}],"widgets_values":["older"]}],
+"links":[[1,1,0,2,0,"IMAGE"]],"version":0.4,
+"definitions":{"subgraphs":[{"id":"7b0c2a9e-3d41-4b7a-9c66-0e8f1b2d7a54","name":"Colour","version":1,"state":{"lastNodeId":3,"lastLinkId":3},
+ "inputNode":{"id":-10,"bounding":[0,0,120,60]},"outputNode":{"id":-20,"bounding":[600,0,120,60]},
+ "inputs":[{"id":"8b0c2a9e-3d41-4b7a-9c66-0e8f1b2d7a55","name":"color","type":"INT","linkIds":[2]}],
+ "outputs":[{"id":"9b0c2a9e-3d41-4b7a-9c66-0e8f1b2d7a56","name":"IMAGE","type":"IMAGE","linkIds":[3]}],
+ "nodes":[{"id":3,"type":"EmptyImage","pos":[200,0],"size":[270,130],"inputs":[{"name":"color","type":"INT","widget":{"name":"color"},"link":2}],
+  "outputs":[{"name":"IMAGE","type":"IMAGE","links":[3]}],"widgets_values":[64,64,1,0]}],
+ "links":[{"id":2,"origin_id":-10,"origin_slot":0,"target_id":3,"target_slot":0,"type":"INT"},
+  {"id":3,"origin_id":3,"origin_slot":0,"target_id":-20,"target_slot":0,"type":"IMAGE"}]}]}}`
+
+func TestOlderSubgraphReopensWithItsSavedValue(t *testing.T) {
+	inEachFrontend(t, func(t *testing.T, a *e2e.Agent, version string) {
+		// Later frontends saved an edit beside a copy of the original value, which they prefer.
+		edited := strings.NewReplacer(`"proxyWidgets":[["-1","color"]]`, `"proxyWidgetErrorQuarantine":[{"originalEntry":["-1","color"],`+
+			`"reason":"missingSourceNode","hostValue":111,"attemptedAtVersion":1}]`, "[111]", "[222]").Replace(olderSubgraph)
+		for name, flow := range map[string]string{"older": olderSubgraph, "edited": edited} {
+			a.Client("user001").JSON(t, "POST", "/userdata/workflows%2F"+name+".json", json.RawMessage(flow), nil)
+		}
+		p := openInNewBrowser(t, a, version)
+		wantColour := func(want string) {
+			t.Helper()
+			if got := p.Text(`app.graphToPrompt().then(({ output }) => String(output["1:3"].inputs.color))`); got != want {
+				t.Errorf("%s runs with the colour %s, want %s", p.Read(canvasTabName), got, want)
+			}
+		}
+		if version != frontends[0] { // It has no such copies.
+			p.OpenWorkflow("edited.json")
+			wantColour("222")
+		}
+		p.OpenWorkflow("older.json")
+		wantColour("111")
+		p.Text(`(app.rootGraph ?? app.graph).getNodeById(1).widgets[0].value = 333, ""`)
+		editCanvas(t, p, "SAVED")
+		pressSave(p)
+		reloadCanvas(p)
+		wantTab(t, p, "older", "SAVED", false)
+		wantColour("333")
+	})
+}

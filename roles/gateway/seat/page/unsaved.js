@@ -53,6 +53,18 @@ async function chooseTab(data, target, options, load) {
   return result;
 }
 
+/** @type {(data: any) => Promise<object>} An older frontend's subgraph nodes would open with their original values instead of the saved ones. */
+async function repairSubgraphs(data) {
+  const body = data?.definitions?.subgraphs?.length && JSON.stringify(data);
+  if (!body || !/\[\\?"-1\\?",(?!"\(unused\))/.test(body)) return data; // An entry of proxyWidgets, or of its quarantine list.
+  try {
+    const response = await api.fetchApi("/workshop/repair", { method: "POST", body });
+    return response.status === 200 ? await response.json() : data;
+  } catch {
+    return data; // It still opens without a connection.
+  }
+}
+
 export function protectSavedWorkflows() {
   const { getUserData } = api,
     { loadApiJson, loadGraphData } = app;
@@ -74,7 +86,8 @@ export function protectSavedWorkflows() {
   app.loadGraphData = async function (/** @type {any[]} */ ...[data, clean, restoreView, target, options]) {
     if (target === lastWork) [data, target] = await findLastWork(data, await desk);
     const isRestoring = target && !activeTab(),
-      result = await chooseTab(data, target, options, (tab) => loadGraphData.call(this, data, clean, restoreView, tab, options));
+      repaired = wasShown(target) ? data : await repairSubgraphs(data),
+      result = await chooseTab(data, target, options, (tab) => loadGraphData.call(this, repaired, clean, restoreView, tab, options));
     // The frontend restores unsaved work as unedited, so closing its tab or signing out wouldn't ask first.
     for (const tab of isRestoring ? workflows().openWorkflows : [target]) {
       if (tab?.isTemporary && !wasShown(tab) && readBases()[tab.path]) tab.isModified = true;
