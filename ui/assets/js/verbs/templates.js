@@ -14,7 +14,8 @@ import { prepareTemplates } from "./prepare.js";
 /** @param {string} name A template that has just been replaced. */
 async function warnOfLostFields(name) {
   const [, form] = await get(`api/templates/form?${new URLSearchParams({ name })}`);
-  if (form?.outdated) toast("The new workflow lacks some of the fields you chose, so it has its default form. See Edit form.", { bad: true });
+  if (form?.outdated)
+    toast("The new workflow lacks some of the fields you chose, so it has its default form. See Edit form.", { bad: true });
 }
 /** @typedef {API.Post["api/templates/read"]["request"]} Addition */
 

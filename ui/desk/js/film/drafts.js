@@ -23,7 +23,8 @@ import { filmID } from "../parts/gate.js";
 const maxDrafts = 400;
 
 /** @type {(key: string) => string} Each film has its own target, recent settings and new shot. */
-const inFilm = (key) => (["target", "recent", "shot ", "unsent "].includes(key) && (filmID() || "first") !== "first" ? `${filmID()} ${key}` : key);
+const inFilm = (key) =>
+  ["target", "recent", "shot ", "unsent "].includes(key) && (filmID() || "first") !== "first" ? `${filmID()} ${key}` : key;
 
 /**
  * Converts the settings that release b4701f08 stored. It also stored every workflow's own length and files, so this
