@@ -25,6 +25,7 @@ func TestFailedJobStaysOnTheFilmPage(t *testing.T) {
 	}
 	p := deskPage(t, a, "film")
 	p.WaitText("What is your first shot?")
+	checkRepeatedClicks(t, p)
 	fail("Shot <3> rooftop", "raise")
 	p.WaitText("Shot <3> rooftop")
 	p.WaitText("The SketchFail node reported an error.")

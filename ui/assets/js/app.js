@@ -2,6 +2,7 @@
 import { el } from "./dom.js";
 import { listenToKeys } from "./keys.js";
 import { allowedPages } from "./pages.js";
+import { ignoreRepeatedClicks } from "./parts/button.js";
 import { advance } from "./parts/progress.js";
 import { countdown } from "./parts/until.js";
 import { followPictures } from "./pictures.js";
@@ -110,6 +111,7 @@ document.querySelector(".skip").addEventListener("click", (e) => {
   e.preventDefault();
   main.focus();
 });
+ignoreRepeatedClicks();
 onPerson(soon);
 onAttention(soon);
 listen((changed) => (changed.size ? soon() : advance()));

@@ -174,7 +174,7 @@ export function draw() {
   const selected = marked.size;
   selectAll.disabled = !selectable.length;
   selectAll.checked = selected > 0 && selected === selectable.length;
-  isClearing &&= selectAll.checked;
+  isClearing &&= selectAll.checked && !typed;
   selectAll.indeterminate = selected > 0 && !selectAll.checked;
   parts(selection, [["marked", marked.size > 0 && marked.size, markedBar]]);
   selection.hidden = !marked.size;
