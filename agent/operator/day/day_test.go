@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -262,6 +263,21 @@ func TestAMachineCannotSpendTheBudgetBackwards(t *testing.T) {
 		}
 		if r := s.Operations().Ledger.Last(all[0].ID); r.Price != price || r.Until-r.From > 120_000 {
 			t.Errorf("%+v", r)
+		}
+	})
+}
+
+func TestCostsTellNamesakesApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		s.order(status.Order{Verb: "timetable/day", At: at("09:00"), Until: at("17:00"), N: 2})
+		s.until("09:30")
+		for _, c := range []struct{ user, want string }{{"ann", "Ann Lee"}, {"ann2", "Ann Lee (ann)"}} {
+			card := people.Pass{ID: c.user, Kind: people.Card, Until: at("23:00"), Left: 1}
+			s.asInstructor(&people.GiveCard{Name: cluster.User(c.user), Title: "Ann Lee", Hash: "h", New: true, Card: card})
+			if got := s.costs().People[0].Name; got != c.want {
+				t.Errorf("the costs name %q, want %q", got, c.want)
+			}
 		}
 	})
 }
