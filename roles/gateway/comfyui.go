@@ -84,7 +84,7 @@ func (g *comfyAPI) userRoutes(body int64) []route {
 		{"POST", "/userdata/{file}", writes, body, g.userdata.PutUserdata},
 		{"DELETE", "/userdata/{file}", writes, body, g.userdata.DeleteUserdata},
 		{"POST", "/userdata/{file}/move/{dest}", writes, body, g.userdata.MoveUserdata},
-		{"POST", "/workshop/repair", reads, body, userdata.Repair},
+		{"POST", "/workshop/repair", housekeeping, body, userdata.Repair}, // Workflows still open after the course.
 
 		{"GET", "/prompt", reads, 0, g.prompts.PromptInfo},
 		{"POST", "/prompt", writes, body, g.usesPage(course.PageComfyUI, g.prompts.Prompt)},

@@ -36,7 +36,7 @@ func (w *world) archiveCourse() {
 // the ones listed here, and the others answer as they did before.
 func TestDownloadOnlyAccessCoversEveryRoute(t *testing.T) {
 	ignored := []string{"POST /settings", "POST /settings/{id}", "PATCH /internal/logs/subscribe"} // pages send these unprompted
-	stillAllowed := []string{"POST /workshop/look", "POST /workshop/shared/{share}/withdraw", "POST /workshop/shared/{share}/read", "POST /workshop/cut/render/cancel"}
+	stillAllowed := []string{"POST /workshop/look", "POST /workshop/shared/{share}/withdraw", "POST /workshop/shared/{share}/read", "POST /workshop/cut/render/cancel", "POST /workshop/repair"}
 
 	w := open(t, options{visited: true})
 	b := w.settle(bob)

@@ -92,7 +92,7 @@ var law = map[string]rule{
 	"GET /view_metadata/{folder}": {shared, nil}, "GET /extensions": {shared, nil}, "GET /i18n": {shared, nil},
 	"GET /global_subgraphs": {shared, nil}, "GET /global_subgraphs/{id}": {shared, nil}, "GET /node_replacements": {shared, nil}, "GET /default_workflow": {shared, nil},
 	"GET /workflow_templates": {shared, nil}, "GET /api/workflow_templates/{pack}/{file}": {shared, nil}, "GET /templates/{file...}": {shared, nil}, "GET /docs/{file...}": {shared, nil}, "GET /workshop/templates": {shared, nil}, "GET /workshop/waiting": {own, at("/workshop/waiting")}, "GET /workshop/files": {own, at("/workshop/files")}, "POST /workshop/files": {acts, nil}, "POST /workshop/takes/mark": {acts, nil}, "POST /workshop/takes/note": {acts, nil}, "POST /workshop/takes/remove": {acts, nil}, "POST /workshop/takes/restore": {acts, nil}, "POST /workshop/takes/{take}/again": {acts, nil}, "GET /workshop/queue": {own, at("/api/workshop/queue")},
-	"GET /workshop/templates/versions": {shared, nil}, "POST /workshop/repair": {shared, nil},
+	"GET /workshop/templates/versions": {shared, nil}, "POST /workshop/repair": {acts, nil},
 
 	"POST /workshop/takes/move": {acts, nil}, "POST /workshop/shots/rename": {acts, nil},
 
