@@ -194,6 +194,10 @@ func killMoment(r *release, seed int) (after string, delay time.Duration) {
 	if r.name != "a23c8c2" {
 		converting = "Checking that it stays healthy"
 	}
+	lastPhase := "all servers support a newer data format"
+	if r.format == state.Level { // Its data format doesn't rise.
+		lastPhase = "Checking that it stays healthy"
+	}
 	moments := []struct {
 		after  string
 		within time.Duration
@@ -207,7 +211,7 @@ func killMoment(r *release, seed int) (after string, delay time.Duration) {
 		{converting, 5 * ms},
 		{converting, 50 * ms},
 		{"Checking that it stays healthy", 1500 * ms},
-		{"all servers support a newer data format", 10 * ms},
+		{lastPhase, 10 * ms},
 	}
 	m := moments[seed%len(moments)]
 	random := rand.New(rand.NewPCG(uint64(seed), uint64(r.name[0])))
