@@ -74,7 +74,7 @@ var bounds = map[string][]string{
 	"Prompt text in the list of takes":                       {"roles/gateway/takes.maxPromptBytes", "roles/gateway/takes.maxListedTextBytes"},
 	"Note, message or question":                              {"cluster/takes.MaxNote", "cluster/classroom.MaxNote", "cluster/classroom.MaxText"},
 	"Reason for a pause":                                     {"cluster/state.MaxPauseReason"},
-	"Messages to participants":                               {"cluster/classroom.maxSaid", "roles/gateway/seat.saidFor"},
+	"Messages to participants":                               {"cluster/classroom.maxSaid"},
 	"Workflow name in a job":                                 {"roles/gateway/internal/jobs/shots.maxName"},
 	"Values in other JSON requests":                          {"roles/gateway/web.maxValues"},
 	"Values in a workflow":                                   {"roles/gateway/internal/jobs/widgets.maxValues"},
@@ -202,7 +202,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs = append(dirs, "cluster/takes", "cluster/people", "cluster/sharing", "roles/comfy/workflow", "agent/internal/classlist", "agent/roster", "roles/internal/mediafile")
+	dirs = append(dirs, "cluster/takes", "cluster/classroom", "cluster/state", "cluster/people", "cluster/sharing", "roles/comfy/workflow", "agent/internal/classlist", "agent/roster", "roles/internal/mediafile")
 	for _, file := range append(rooms, internal...) {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}
