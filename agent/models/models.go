@@ -43,6 +43,7 @@ type Models struct {
 	saved      atomic.Pointer[func(hub.Service) string]
 	bucket     *modelbucket.Source // may be nil
 	rejected   sync.Map            // by hub.Service, the token that it last refused
+	asked      sync.Map            // by hub.Service, the token that it was asked about during its current refusals
 	log        *slog.Logger
 	dispatcher dispatch.Dispatcher
 	called     atomic.Bool   // a machine has tried to report

@@ -15,7 +15,7 @@ var services = []hub.Service{hub.HuggingFace, hub.Civitai}
 func (m *Models) site(link string) hub.Site {
 	for _, s := range services {
 		if m.settings.Serves(s, link) {
-			return hub.Site{Service: s, TokenRejected: m.IsTokenRejected(s)}
+			return hub.Site{Service: s, TokenRejected: m.IsTokenRejected(s), TokenUnchecked: !m.wasAsked(s)}
 		}
 	}
 	return hub.Site{}
@@ -24,6 +24,11 @@ func (m *Models) site(link string) hub.Site {
 // IsTokenRejected reports whether a refused download has been traced to this server's token.
 func (m *Models) IsTokenRejected(s hub.Service) bool {
 	token, ok := m.rejected.Load(s)
+	return ok && token == m.accounts().Of(s).Token
+}
+
+func (m *Models) wasAsked(s hub.Service) bool {
+	token, ok := m.asked.Load(s)
 	return ok && token == m.accounts().Of(s).Token
 }
 
@@ -38,7 +43,11 @@ func (m *Models) checkTokens(ctx context.Context, table *catalogue.Table, checke
 			return (row.Licence.Gated && row.Size == 0 || slices.ContainsFunc(table.Holdings(), failed)) && hub.LinkOf(row).Tokens && accounts.Serves(s, row.Link)
 		}
 		key, token := hub.Link{URL: string(s)}, accounts.Of(s).Token
-		if token == "" || checked.waits(key) || !m.IsTokenRejected(s) && !slices.ContainsFunc(table.Models(), refused) {
+		if token == "" || !m.IsTokenRejected(s) && !slices.ContainsFunc(table.Models(), refused) {
+			m.asked.Delete(s)
+			continue
+		}
+		if checked.waits(key) && m.wasAsked(s) {
 			continue
 		}
 		checked.delay(key, lookAgainSoon)
@@ -47,5 +56,6 @@ func (m *Models) checkTokens(ctx context.Context, table *catalogue.Table, checke
 		} else if err == nil {
 			m.rejected.Delete(s)
 		}
+		m.asked.Store(s, token)
 	}
 }

@@ -19,7 +19,7 @@ func TestRefusedDownloadRevealsARevokedToken(t *testing.T) {
 	expect := func(when string, rejected bool, failed ...catalogue.Copy) {
 		t.Helper()
 		m.checkTokens(t.Context(), catalogue.Restore(catalogue.Snapshot{Models: []catalogue.Model{row}, Holdings: []catalogue.Holding{{Failed: failed}}}), &checked)
-		if got := m.site(row.Link); got != (hub.Site{Service: hub.HuggingFace, TokenRejected: rejected}) {
+		if got := m.site(row.Link); got != (hub.Site{Service: hub.HuggingFace, TokenRejected: rejected, TokenUnchecked: !rejected && len(failed) == 0}) {
 			t.Errorf("%s: %+v", when, got)
 		}
 	}
@@ -29,4 +29,7 @@ func TestRefusedDownloadRevealsARevokedToken(t *testing.T) {
 	expect("after the machine was deleted", true)
 	token = s.Token
 	expect("with a new token", false, refusal)
+	expect("after the licence was accepted", false)
+	s.Token = "hf_newer"
+	expect("after a second revocation within a minute", true, refusal)
 }

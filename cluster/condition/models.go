@@ -40,6 +40,11 @@ var (
 		Advice:   "Create a new token on {value} and save it on the Connections page. The download then resumes automatically.",
 		Button:   action("edit-connection", "connections.save", "Replace token"),
 	})
+	ModelAccessUnchecked = declareModelCause(Kind{
+		Code: "model-access-unchecked", Informational: true, Check: "templates", Title: "Checking access to a model",
+		Summary: "{value} refused the download of {label}.",
+		Advice:  "Your token is being checked, which takes a few seconds.", NoButton: clearsAutomatically,
+	})
 	ModelLicenceNeeded = declareModelCause(Kind{
 		Code: "model-licence-needed", Check: "templates", Title: "Model licence not accepted",
 		CausedBy: []*Kind{TokenRejected},

@@ -24,8 +24,9 @@ const (
 
 // Site describes the service that a link is at. It is empty for any other link.
 type Site struct {
-	Service       Service
-	TokenRejected bool // the service has refused this server's current token
+	Service        Service
+	TokenRejected  bool // the service has refused this server's current token
+	TokenUnchecked bool // the service hasn't been asked about the token since it began to refuse downloads
 }
 
 func (s Service) hosts() []string {

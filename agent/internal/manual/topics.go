@@ -49,7 +49,7 @@ const (
 		queue#set-limits gpu-time-reached
 		disk#set-storage-quotas storage-quota-reached
 		disk#free-up-space storage-* disk-* queue-held read-only-disk-full gpu-disk-full
-		models#download-gated-models *model-token-* *model-licence-needed jobs-need-model-access
+		models#download-gated-models *model-token-* *model-access-unchecked *model-licence-needed jobs-need-model-access
 		models#resolve-a-name-conflict *model-conflict
 		models#participants-models model-requested
 		models#use-the-models-that-you-already-have models-*

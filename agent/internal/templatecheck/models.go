@@ -99,7 +99,7 @@ func needsByTemplate(table *catalogue.Table, all []status.Template, problems []s
 // Pass the problems with the worst first, after everything that needs each model's own.
 func GroupModels(all []status.Problem) (out []status.Problem) {
 	shared := []condition.ModelCause{
-		condition.ModelTokenMissing, condition.ModelTokenRejected, condition.ModelLicenceNeeded, condition.ModelDownloadDelayed,
+		condition.ModelTokenMissing, condition.ModelTokenRejected, condition.ModelAccessUnchecked, condition.ModelLicenceNeeded, condition.ModelDownloadDelayed,
 		condition.ModelDiskFull, condition.ModelVolumeFull, condition.ModelFolderUnwritable, condition.ModelCopyUnreadable, condition.ModelCopyCorrupt,
 	}
 	type cause struct {

@@ -17,10 +17,10 @@ const licencePage = "https://huggingface.co/org/repo"
 
 // scene has one template, whose two models have been requested from the same repository.
 type scene struct {
-	template                                 status.Template
-	model                                    catalogue.Model
-	failure, damage                          catalogue.Trouble
-	noToken, rejected, gpuOffline, protected bool
+	template                                            status.Template
+	model                                               catalogue.Model
+	failure, damage                                     catalogue.Trouble
+	noToken, rejected, unchecked, gpuOffline, protected bool
 }
 
 func (s scene) view() status.View {
@@ -40,7 +40,9 @@ func (s scene) view() status.View {
 	AddModels(&v, dispatch.World{
 		Table: catalogue.Restore(table), Names: map[cluster.NodeID]string{"n": "gpu"}, Offline: map[cluster.NodeID]bool{"n": s.gpuOffline},
 		HasToken: func(hub.Link) bool { return !s.noToken },
-		Site:     func(string) hub.Site { return hub.Site{Service: hub.HuggingFace, TokenRejected: s.rejected} },
+		Site: func(string) hub.Site {
+			return hub.Site{Service: hub.HuggingFace, TokenRejected: s.rejected, TokenUnchecked: s.unchecked}
+		},
 	})
 	return v
 }
@@ -61,6 +63,7 @@ func TestEachCauseIsOneRow(t *testing.T) {
 		"revoked token":      {func(s *scene) { s.rejected, s.failure = true, catalogue.Gated }, "required-model-token-rejected", false},
 		"revoked, GPU gone":  {func(s *scene) { s.rejected = true }, "required-model-token-rejected", false},
 		"licence":            {func(s *scene) { s.model.Size, s.failure = 0, catalogue.Gated }, "required-model-licence-needed", false},
+		"token unchecked":    {func(s *scene) { s.unchecked, s.failure = true, catalogue.Gated }, "required-model-access-unchecked", false},
 		"no links":           {func(s *scene) { s.model.Link = "" }, "required-model-link-missing required-model-link-missing", false},
 		"dead links":         {func(s *scene) { s.failure = catalogue.NoFile }, "required-model-download-failed required-model-download-failed", false},
 		"busy site":          {func(s *scene) { s.failure = catalogue.Throttled }, "required-model-download-delayed", false},

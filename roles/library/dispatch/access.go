@@ -51,6 +51,8 @@ func (w World) accessProblem(row catalogue.Model, blocks bool) (p status.Problem
 		p.Alternative.Link = licencePage(row)
 	case site.TokenRejected:
 		p = kindOf(condition.ModelTokenRejected, blocks).New(a)
+	case site.TokenUnchecked:
+		p = kindOf(condition.ModelAccessUnchecked, blocks).New(a)
 	default:
 		p = kindOf(condition.ModelLicenceNeeded, blocks).New(a)
 		p.Button.Link = licencePage(row)
