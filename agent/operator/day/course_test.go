@@ -41,5 +41,9 @@ func TestEndingTheCourseReleasesItsMachinesAndArchivingResetsTheCosts(t *testing
 		if c := s.costs(); c.Spent["EUR"] != 0 || len(c.Machines) > 0 {
 			t.Errorf("the next course begins with costs: %+v", c)
 		}
+		var plan status.Plan
+		if s.clock.Show(&plan, status.Order{}); len(plan.Days)+len(plan.Steps) > 0 {
+			t.Errorf("the next course shows the last one's class: %+v, %+v", plan.Days, plan.Steps)
+		}
 	})
 }

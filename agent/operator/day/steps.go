@@ -262,9 +262,11 @@ func words(s operations.Step) string {
 func (c *Clock) Show(p *status.Plan, _ status.Order) {
 	p.RentedHours = c.rentedHours()
 	table, dayOf := c.Operations(), map[int64]string{}
-	recent := slices.DeleteFunc(slices.Clone(table.Timetable.Steps), past)
+	courseBegan := c.Course().Since
+	hidden := func(s operations.Step) bool { return past(s) || s.At <= courseBegan }
+	recent := slices.DeleteFunc(slices.Clone(table.Timetable.Steps), hidden)
 	for _, day := range classDays(table.Timetable.Steps) {
-		if past(day.steps[len(day.steps)-1]) {
+		if hidden(day.steps[len(day.steps)-1]) {
 			continue
 		}
 		shown := day.status(table.Renting.Settings)

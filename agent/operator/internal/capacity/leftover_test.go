@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	courses "github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -118,6 +119,27 @@ func TestOnlyAJobQueuedTwelveHoursAfterClassStartsAMachine(t *testing.T) {
 		w.wantMachines(2, 0)
 		if c := w.counts(); c.Done != w.submitted {
 			w.t.Errorf("of %d jobs: %+v", w.submitted, c)
+		}
+	})
+}
+
+func TestLastCoursesClassDoesNotHoldBackNewJobs(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.planClass("08:10", "08:30", 1)
+		w.until("08:45")
+		w.commit(&courses.End{})
+		_, fingerprint := w.tables.CourseRecords()
+		w.commit(&courses.Archive{Course: courses.Archived{Backup: "b", Key: "k"}, Fingerprint: fingerprint})
+		w.until("08:50")
+		if _, afterClass := w.leader.controller.OnDemand(); afterClass {
+			w.t.Error("the next course says that class has ended")
+		}
+		w.wantMachines(1, 0)
+		w.submit()
+		w.until("09:30")
+		if c := w.counts(); c.Done != 1 {
+			w.t.Errorf("the next course's first job: %+v", c)
 		}
 	})
 }

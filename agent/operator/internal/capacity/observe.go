@@ -36,7 +36,7 @@ func observe(w *world.World) *observation {
 	scaled, _ := o.table.Renting.ScaledDeployment()
 	o.Scaled = scaled != "" && scaled != w.WakeDeployment
 	o.readMembers(w)
-	o.readTimetable()
+	o.readTimetable(w)
 	w.Dailies(func(d *dailies.Table, t *jobs.Table) {
 		t.Held(func(j *jobs.Job) bool {
 			name := path.Dir(string(j.Worker))
@@ -101,7 +101,7 @@ func (o *observation) countJob(leftOver bool) {
 	}
 }
 
-func (o *observation) readTimetable() {
+func (o *observation) readTimetable(w *world.World) {
 	class, on := ClassAt(o.table.Timetable, o.Now)
 	o.InClass, o.InUnwarmedClass, o.ClassMachines = class.Machines > 0, on && class.Machines == 0, int(class.Machines)
 	o.ClassUntil = class.Until
@@ -116,6 +116,9 @@ func (o *observation) readTimetable() {
 		if !step.Skipped && step.At > o.Now && step.At-last.At < 24*hour {
 			o.ClosedUntil = max(o.ClosedUntil, step.At)
 		}
+	}
+	if began := w.Course().Since; began >= last.At { // That class was the previous course's.
+		o.ClosedUntil = min(o.ClosedUntil, began)
 	}
 }
 

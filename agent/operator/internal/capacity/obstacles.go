@@ -24,7 +24,7 @@ func (c *Controller) Explain(f *policy.Forecast) *policy.Forecast {
 	}
 	o := &observation{Situation: Situation{Now: world.Now()}, table: c.Operations()}
 	o.readMembers(c.World)
-	o.readTimetable()
+	o.readTimetable(c.World)
 	explained := *f
 	explained.Told = c.diagnose(o, f)
 	startsMachines := o.table.Renting.Settings.On || c.WakeLimit > 0
