@@ -15,6 +15,14 @@ func isLatent(item string) bool { return strings.HasPrefix(item, LatentNode) }
 // lack that role if they came from an attached ComfyUI.
 func (f *File) IsLatent() bool { return isLatent(f.Item) }
 
+// LatentPrefix begins the file names of a draft's latents.
+const LatentPrefix = "draft_"
+
+// IsRestoredLatent reports whether a file is a draft's latent that came back from a backup, without its job.
+func (f *File) IsRestoredLatent() bool {
+	return f.Item == "" && strings.HasPrefix(f.Place.Name, LatentPrefix) && strings.HasSuffix(f.Place.Name, ".latent")
+}
+
 // OrphanedLatents returns the latents of jobs that have no other result, by user.
 func (t *Table) OrphanedLatents() map[cluster.User][]File {
 	orphans := map[cluster.User][]File{}

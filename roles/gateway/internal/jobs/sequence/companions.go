@@ -39,6 +39,7 @@ func splitCompanions(results []Result) (others []Result, companions companionInd
 	companions = companionIndex{}
 	for _, r := range results {
 		switch owner, ok := OwnerOf(&r.File); {
+		case r.File.IsRestoredLatent():
 		case !r.File.IsLatent() && (!ok || !present[owner]):
 			others = append(others, r)
 		case !r.Removed:

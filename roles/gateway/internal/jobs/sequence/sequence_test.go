@@ -44,6 +44,20 @@ func history(nodes string) func(context.Context, cluster.Ref) (comfy.HistoryEntr
 	}
 }
 
+func TestRestoredLatentsAreNotTakes(t *testing.T) {
+	var restored []sequence.Result
+	for _, path := range []string{"video/clip_00001_.mp4", "video/draft_video_00001_.latent", "video/draft_audio_00001_ (restored).latent", "own_00001_.latent"} {
+		restored = append(restored, sequence.Result{File: files.File{Place: files.PlaceOf(files.Output, path)}})
+	}
+	var names []string
+	for _, take := range grouper("").Group(t.Context(), "ana", restored) {
+		names = append(names, take.Results[0].File.Place.Name)
+	}
+	if slices.Sort(names); !slices.Equal(names, []string{"clip_00001_.mp4", "own_00001_.latent"}) {
+		t.Errorf("the takes are %q", names)
+	}
+}
+
 func TestWhatCountsAsASequence(t *testing.T) {
 	const (
 		sampler = `"1":{"class_type":"KSampler","inputs":{"latent_image":["2",0],"model":["3",0]}},`
