@@ -74,7 +74,7 @@ var (
 		Code: "clock-jumped", Level: status.Warn, HealthCheck: "clock", Check: "clock", Notify: "clock@{node}",
 		Title:   "Check the clock on {node}",
 		Summary: "The clock on {node} has jumped, differs from another clock, or is earlier than the workshop's latest changes.",
-		Advice:  "Turn on automatic time on every machine. This clears once the clocks are right and no job is running.",
+		Advice:  "Turn on automatic time on every machine, and on your coordination server if you host your own. This clears once the clocks are right and no job is running.",
 		Admin:   cure.SetClock, Button: viewMachine, CausedBy: []*Kind{ClockWrong},
 	})
 	StateUnreadable = declare(Kind{
