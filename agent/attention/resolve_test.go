@@ -78,3 +78,14 @@ func TestOvernightRendersWithoutANightNeedAttention(t *testing.T) {
 		}
 	}
 }
+
+func TestJobsThatWaitForMoneyAfterClassHaveOneReason(t *testing.T) {
+	v := workshopWith()
+	v.Head.Renting, v.Counts.Waiting = true, 2
+	v.Attention = []status.Problem{condition.PracticeWaiting.New(condition.Args{Value: "the budget is reserved", Label: "raise the budget"})}
+	attention.AddStop(&v, attention.Supply{OnDemand: true, AfterClass: true}, nil)
+	rows := slices.Concat(v.Attention, v.Readiness)
+	if slices.ContainsFunc(rows, condition.BetweenClasses.Is) || v.Head.Stopped.Code != condition.PracticeWaiting.Code {
+		t.Errorf("stopped by %+v, with the rows %+v", v.Head.Stopped, rows)
+	}
+}

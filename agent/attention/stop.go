@@ -73,14 +73,14 @@ func gpuStop(seen status.View, s Supply, arriving func(node string) bool) (*stop
 		return &stop{status.StopBudgetSpent, "budget spent", condition.BudgetExhausted.New(condition.Args{Detail: "the budget has been spent, so paid GPUs can't start jobs"})}, ""
 	case ordered:
 		return nil, status.StandbyStarting
+	case canAdd && rentingFault >= 0 && condition.PracticeWaiting.Is(seen.Attention[rentingFault]):
+		return &stop{status.StopClassEnded, "saving for class", seen.Attention[rentingFault]}, ""
 	case canAdd && s.AfterClass && (g.stop == nil || g.stop.cause != status.StopClassEnded):
 		kind := condition.ClassEnded
 		if seen.Head.Renting {
 			kind = condition.BetweenClasses
 		}
 		return &stop{status.StopClassEnded, "class ended", kind.New(condition.Args{Detail: "the class has ended, so new jobs won't start a paid GPU"})}, ""
-	case canAdd && !s.AfterClass && rentingFault >= 0 && condition.PracticeWaiting.Is(seen.Attention[rentingFault]):
-		return &stop{status.StopClassEnded, "saving for class", seen.Attention[rentingFault]}, ""
 	case canAdd && !s.AfterClass && rentingFault >= 0:
 		return &stop{status.StopCannotRent, "can't rent a GPU", seen.Attention[rentingFault]}, ""
 	case replaceable >= 0 && (g.stop == nil || g.stop.cause == status.StopGPUsOffline):
