@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,6 +27,19 @@ func versions() []string {
 		return []string{usual}
 	}
 	return frontends
+}
+
+// testSeeds returns the range in COMFYUME_TEST_SEEDS, or else the default one.
+func testSeeds(t *testing.T, fallback string) (seeds []uint64) {
+	t.Helper()
+	var first, last uint64
+	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), fallback), "%d-%d", &first, &last); err != nil || first > last {
+		t.Fatal("COMFYUME_TEST_SEEDS must be a range, such as 1-50")
+	}
+	for seed := first; seed <= last; seed++ {
+		seeds = append(seeds, seed)
+	}
+	return seeds
 }
 
 // unpacked is one folder in which the agents of these tests unpack the other frontends: each takes

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -34,13 +33,9 @@ type deleteStep struct {
 // undoes that in a random order. Consecutive seeds delete a pair in opposite orders.
 func TestDeleteAndUndo(t *testing.T) {
 	t.Parallel()
-	var first, last uint64
-	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), "1-2"), "%d-%d", &first, &last); err != nil {
-		t.Fatalf("COMFYUME_TEST_SEEDS must be a range, such as 1-50: %v", err)
-	}
 	w := newUndoWorkspace(t)
 	before := w.describe()
-	for seed := first; seed <= last; seed++ {
+	for _, seed := range testSeeds(t, "1-2") {
 		random := rand.New(rand.NewPCG(seed, 0))
 		for i, a := range w.things {
 			for _, b := range w.things[:i] {

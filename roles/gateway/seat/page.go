@@ -16,7 +16,7 @@ import (
 var page embed.FS
 
 // deskFiles are shared with the desk. The panel serves them from its own folder, where browsers cache them permanently.
-var deskFiles = []string{"desk/js/parts/inbox.js", "desk/js/parts/messages.js", "desk/js/parts/comfy-key.js", "desk/js/parts/shared-browser.js", "desk/css/inbox.css", "assets/js/watchdog.js"}
+var deskFiles = []string{"desk/js/parts/inbox.js", "desk/js/parts/messages.js", "desk/js/parts/comfy-key.js", "desk/js/parts/shared-browser.js", "desk/css/inbox.css", "assets/js/pointer.js", "assets/js/watchdog.js"}
 
 // pageFiles are the scripts and styles of the workshop's panel.
 var pageFiles = func() *static.Set {

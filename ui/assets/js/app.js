@@ -2,11 +2,10 @@
 import { el } from "./dom.js";
 import { listenToKeys } from "./keys.js";
 import { allowedPages } from "./pages.js";
-import { ignoreRepeatedClicks } from "./parts/button.js";
 import { advance } from "./parts/progress.js";
 import { countdown } from "./parts/until.js";
 import { followPictures } from "./pictures.js";
-import { pointerReleased } from "./pointer.js";
+import { ignoreRepeatedClicks, pointerReleased } from "./pointer.js";
 import { askForToken } from "./signin.js";
 import { classHasBegun } from "./status.js";
 import { listen, now, quietFor, start, view } from "./store.js";

@@ -1,5 +1,5 @@
 // Browsers drop a click if its element is replaced or moved between the press and the release.
-// Updates from the server therefore wait for the click.
+// Updates from the server therefore wait for the click. It has no imports, because ComfyUI's panel serves it too.
 
 /** The longest wait, in milliseconds. A native menu can take the release without telling the page. */
 const maxWait = 1000;
@@ -35,3 +35,21 @@ for (const type of ["pointerup", "pointercancel"]) addEventListener(type, () => 
 // Space clicks the focused control when the key is released. A held key must not extend the wait.
 addEventListener("keydown", (event) => event.key === " " && !event.repeat && press(), true);
 addEventListener("keyup", (event) => event.key === " " && releaseAfter(0), true);
+
+/**
+ * Makes a double click do what one click does: if either click is on a button or a link, the second is dropped.
+ * A button marked data-repeats, such as Next, can still be clicked quickly.
+ * @param {string} [area] A selector for our part of the page.
+ */
+export function ignoreRepeatedClicks(area = "body") {
+  let first = "";
+  const check = (/** @type {MouseEvent} */ event) => {
+    const control = /** @type {Element} */ (event.target).closest?.(`${area} :is(button, a)`),
+      name = control ? `<${control.getAttribute("aria-label") ?? control.textContent}>` : ""; // A redrawn button is another element.
+    if (event.detail === 1) first = name;
+    if (event.detail < 2 || !(name || first) || (name === first && control.hasAttribute("data-repeats"))) return;
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  };
+  addEventListener("click", check, { capture: true });
+}

@@ -23,6 +23,7 @@ import { nameJobs } from "./names.js";
 import { followOpenRequests } from "./open.js";
 import { followPacks, packs } from "./packs.js";
 import { followCharges, paidCards, sendKeyWhenRequired } from "./paid.js";
+import { ignoreRepeatedClicks } from "./pointer.js";
 import { repeats } from "./repeats.js";
 import { followPosters, keepNewestPreview, waitForSlowPreviews } from "./posters.js";
 import { followEdits, keptVersions } from "./saves.js";
@@ -87,6 +88,7 @@ async function ask(path, body) {
 }
 
 followSignIn({ unsaved: unsavedWorkflows, replaced: endTab });
+ignoreRepeatedClicks("#workshop");
 follow(show);
 followModels(show);
 followPacks(show);

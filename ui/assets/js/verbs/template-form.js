@@ -50,6 +50,7 @@ function fieldList(fields, others, noun) {
         look: "plain",
         label: `Move ${f.label} ${way}`,
         "data-move": String(by),
+        "data-repeats": true,
         "aria-disabled": String(!fields[at + by]),
         press: () => move(at, by),
       });

@@ -99,8 +99,8 @@ export function drawPerson() {
 
 const header = (p) =>
   el("header", el("h2.cut", p.title), p.flag && pill(p.flag, p.tone, { icon: p.icon, loud: true }),
-    button("", { icon: "back", label: "Previous person", look: "plain", press: () => stepPerson(-1) }),
-    button("", { icon: "next", label: "Next person", look: "plain", press: () => stepPerson(1) }),
+    button("", { icon: "back", label: "Previous person", look: "plain", "data-repeats": true, press: () => stepPerson(-1) }),
+    button("", { icon: "next", label: "Next person", look: "plain", "data-repeats": true, press: () => stepPerson(1) }),
     button("", { icon: "close", label: "Close", look: "plain", press: closePanel }));
 
 /**

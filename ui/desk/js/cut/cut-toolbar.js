@@ -44,6 +44,7 @@ export class Toolbar {
     });
     this.undo = tool("Undo", "undo", "undo", () => cut.undo());
     this.redo = tool("Redo", "redo", "redo", () => cut.redo());
+    for (const step of [this.undo, this.redo]) step.toggleAttribute("data-repeats");
     this.versions = tool("Earlier versions", "clock", "versions", whenSaved(listVersions));
     this.more = tool("More actions", "more", "more", () => this.#openMenu());
     const renderInFull = async ({ asIs = false } = {}) =>

@@ -60,8 +60,8 @@ export class Screening {
       el(
         "div.playlist-controls",
         this.caption,
-        button("Previous take", { square: true, icon: "up", look: "plain", press: () => this.#skip(-1) }),
-        button("Next take", { square: true, icon: "down", look: "plain", press: () => this.#skip(1) }),
+        button("Previous take", { square: true, icon: "up", look: "plain", "data-repeats": true, press: () => this.#skip(-1) }),
+        button("Next take", { square: true, icon: "down", look: "plain", "data-repeats": true, press: () => this.#skip(1) }),
       ),
     );
     this.node = this.viewer.node;

@@ -62,7 +62,7 @@ export class Viewer {
     this.film = new Film(() => this.draw());
     this.film.loop = !options.continuous && store.get("loop", true) !== false;
     const control = (name, shape, kind, press) =>
-      button(name, { square: true, icon: shape, look: "plain", class: `button ${kind}`, press });
+      button(name, { square: true, icon: shape, look: "plain", class: `button ${kind}`, "data-repeats": kind.includes("step"), press });
     this.playButton = control("Play", "play", options.continuous ? "play" : "play timed", () => this.#toggle());
     this.seek = el("input", { type: "range", min: 0, value: 0, "aria-label": "Frame", oninput: () => this.#goTo(Number(this.seek.value)) });
     this.marks = el("div.marks", { "aria-hidden": "true" }); // the list of comments has the same links
