@@ -89,6 +89,11 @@ func TestAReusedNameKeepsEveryTakesSource(t *testing.T) {
 		if details := w.get(ann, take).want(t, 200).body; strings.Contains(details, "deleted") || !slices.Contains(exported, lines[i]) {
 			t.Errorf("%q is lost: %s", lines[i], details)
 		}
+		var varied queued
+		w.post(ann, "/workshop/new", `{"new_seeds":true,"take":"`+strings.TrimPrefix(take, "/workshop/takes/")+`"}`).want(t, 200).json(t, &varied)
+		if inputs := w.job(ann, varied.Jobs[0]).Inputs; len(inputs) != 1 || inputs[0].Ref != w.put([]byte(lines[i])) {
+			t.Errorf("a variation of %q loads %+v", lines[i], inputs)
+		}
 	}
 	if got := w.get(ann, "/view?type=temp&subfolder=audio&filename=line.wav").want(t, 200).body; got != lines[2] {
 		t.Errorf("the name finds %q", got)
