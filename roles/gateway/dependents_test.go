@@ -1,14 +1,18 @@
 package gateway_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway"
 )
 
 // withQueuedRender returns a filmmaker whose only draft has a full render in the queue.
@@ -102,6 +106,29 @@ func TestDeleteKeepsARunningPaidJobAndUndoBuysNone(t *testing.T) {
 	f.wantWork(jobs.Running)
 	f.send("films/delete", map[string]any{"id": "first", "dependents": true, "undo": true})
 	f.wantWork(jobs.Pending, jobs.Running)
+}
+
+// discardHook calls before ahead of the commit that deletes a take.
+type discardHook struct {
+	cluster.Proposer
+	before func()
+}
+
+func (h discardHook) Propose(ctx context.Context, cmds ...cluster.Command) (cluster.Outcome, error) {
+	if _, deletes := cmds[0].(*files.Discard); deletes {
+		h.before()
+	}
+	return h.Proposer.Propose(ctx, cmds...)
+}
+
+func TestDeleteKeepsAPaidJobThatStartsMeanwhile(t *testing.T) {
+	f, draft, render := withQueuedRender(t)
+	f.do(&jobs.Submit{ID: jobs.ID{User: ann, Prompt: "paid"}, Body: render.Body, WorkflowID: render.WorkflowID, Recipe: render.Recipe, APINodes: true})
+	f.reopen(t, func(c *gateway.Config) {
+		c.Propose = discardHook{c.Propose, func() { f.assign(ann, "paid").begin() }}
+	})
+	f.send("takes/remove", withDependents(draft))
+	f.wantWork(jobs.Running)
 }
 
 func TestRenderReturnsOnlyWithItsDraft(t *testing.T) {

@@ -51,12 +51,13 @@ func (it item) draft() string {
 	return ""
 }
 
+func mayBeCharged(j *jobs.Job) bool { return j.APINodes && j.State.Active() }
+
 // work returns the caller's jobs and overnight renders that a delete may cancel.
 func (s *Service) work(c *web.Call) (all []item) {
 	s.Tables.Dailies(func(night *dailies.Table, t *jobs.Table) {
 		for _, j := range t.Open(c.User) {
-			mayBeCharged := j.APINodes && j.State.Active()
-			if j.State != jobs.Cancelling && j.Priority != jobs.Overnight && !mayBeCharged {
+			if j.State != jobs.Cancelling && j.Priority != jobs.Overnight && !mayBeCharged(&j) {
 				all = append(all, item{job: &j})
 			}
 		}

@@ -136,7 +136,7 @@ func (s *Service) cancel(c *web.Call, items []item) {
 	for _, it := range items {
 		if it.render != nil {
 			commands = append(commands, &dailies.Withdraw{ID: it.render.Job.ID})
-		} else if it.job != nil {
+		} else if it.job != nil && !s.mayBeChargedNow(it.job.ID) {
 			cancel.IDs = append(cancel.IDs, it.job.ID)
 		}
 	}
@@ -149,6 +149,15 @@ func (s *Service) cancel(c *web.Call, items []item) {
 			return
 		}
 	}
+}
+
+// mayBeChargedNow reports whether a paid job has been given to a worker, as one can be during the delete.
+func (s *Service) mayBeChargedNow(id jobs.ID) (yes bool) {
+	s.Tables.Jobs(func(t *jobs.Table) {
+		j, _ := t.Job(id)
+		yes = mayBeCharged(&j)
+	})
+	return yes
 }
 
 // restore calls handle, and then brings back what the delete ended if the request asks for that.
