@@ -26,6 +26,13 @@ func (p *Page) FillSignIn() {
 	p.When(`document.readyState === "complete" || !location.hash.startsWith("#once=")`)
 }
 
+// SignInAs is FillSignIn for another user.
+func (p *Page) SignInAs(user, password string) {
+	p.t.Helper()
+	p.opts.User, p.opts.Password = user, password
+	p.FillSignIn()
+}
+
 // Submit presses the button of the page's only form and waits until another page is there.
 func (p *Page) Submit() {
 	p.t.Helper()
