@@ -49,6 +49,32 @@ func (w deskWorld) runOnCanvas(u cluster.User, flow, hint string) string {
 	return job.ID
 }
 
+func TestFormReportsASavedWorkflowsFixedSeed(t *testing.T) {
+	w := openDesk(t, nil)
+	isReported := func(target string) bool {
+		return strings.Contains(w.get(bob, target).want(t, 200).body, `"fixed_seed":true`)
+	}
+	if isReported("/workshop/new?template=two_passes.json") {
+		t.Error("a class template's seed, which is only an example, is reported")
+	}
+	for name, c := range map[string]struct {
+		flow string
+		want bool
+	}{
+		"at the top level": {ownLook(`12,"fixed"`, `12,"randomize"`), true},
+		"in a subgraph":    {ownLook(`5,"fixed"`, `5,"randomize"`), true},
+		"nowhere":          {ownLook(`"fixed"`, `"randomize"`), false},
+	} {
+		w.saveLook(c.flow)
+		if got := isReported(lookForm); got != c.want {
+			t.Errorf("with a seed fixed %s, fixed_seed is %t", name, got)
+		}
+		if seed := w.inputs(w.create(200, fromLook).Jobs[0])["2.seed"]; seed == "5" {
+			t.Errorf("with a seed fixed %s, the take kept the saved seed", name)
+		}
+	}
+}
+
 func TestSavingAgainChangesLaterTakesOnly(t *testing.T) {
 	w := openDesk(t, nil)
 	w.saveLook(ownLook("0.5]", "0.25]"))

@@ -29,6 +29,21 @@ func saveVariant(t *testing.T, c *e2e.Client, template, prefix string) {
 	c.JSON(t, "POST", "/userdata/workflows%2FLook.json", json.RawMessage(strings.Replace(string(flow), `["sketch"`, `["`+prefix+`"`, 1)), nil)
 }
 
+func TestFilmSaysThatItReplacesAFixedSeed(t *testing.T) {
+	t.Parallel()
+	_, ann, p := emptyFilm(t)
+	var flow json.RawMessage
+	ann.JSON(t, "GET", "/api/workflow_templates/workshop/sketch_text_to_video.json", nil, &flow)
+	ann.JSON(t, "POST", "/userdata/workflows%2FLook.json", json.RawMessage(strings.ReplaceAll(string(flow), `"randomize"`, `"fixed"`)), nil)
+	chooseTemplate(p, "workflows/Look")
+	p.WaitText("has a fixed seed, but Film gives each take a new one. To keep a seed, enter it under More settings.")
+	keep(p, "fixed-seed")
+	press(p, "More settings")
+	p.ClickOn(".prompt-bar [name=seed]", 1)
+	p.Type("7\t")
+	p.When(`!document.querySelector(".bar-notes").textContent.includes("fixed seed")`)
+}
+
 // wantNewestTake waits for n takes, and checks the newest one's file name, which shows the workflow that made it.
 func wantNewestTake(t *testing.T, c *e2e.Client, n int, prefix string, draft bool) string {
 	t.Helper()

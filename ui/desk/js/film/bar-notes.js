@@ -1,5 +1,5 @@
 // The notes above the prompt: warnings, what differs from the saved workflow, and which text the prompt fills.
-import { keyOf } from "../form/form-model.js";
+import { isSeed, keyOf } from "../form/form-model.js";
 import { promptWarning, selectControl } from "../form/new-take-fields.js";
 import { changesOf } from "../form/take-plan.js";
 import { el, icon, parts } from "../parts/dom.js";
@@ -35,10 +35,18 @@ function sizeNote({ mode, settings, response: { makes, estimate, no_draft: noDra
   return !mode && !hasSize && ["image", "video"].includes(makes) ? "This workflow's size can only be changed in ComfyUI." : "";
 }
 
+/** @type {(form: import("../form/form-model.js").Form, plan: import("../form/take-plan.js").Plan) => string} */
+function seedNote({ response, settings }, { hasTypedSeed }) {
+  if (!response.fixed_seed || hasTypedSeed) return "";
+  const advice = settings.some(isSeed) ? "enter it under More settings" : "run the workflow in ComfyUI";
+  return `This workflow has a fixed seed, but Film gives each take a new one. To keep a seed, ${advice}.`;
+}
+
 export class BarNotes {
   node = el("div.bar-notes");
   #promptWarning = el("span.quiet.small", { role: "status" });
   #sizeNote = el("p.quiet");
+  #seedNote = el("p.quiet");
   #note = el("p");
   #limit = el("p", { role: "status" });
   #changes = el("div.changes");
@@ -62,7 +70,8 @@ export class BarNotes {
     if (this.#filled) this.#filled.input.disabled = Boolean(mode);
     this.#texts.replaceChildren(...(this.#filled ? [this.#filled.node, this.#otherTexts] : []));
     const warnings = pickers.map(({ warning }) => warning);
-    this.node.replaceChildren(this.#promptWarning, ...warnings, this.#sizeNote, this.#note, this.#limit, this.#changes, this.#texts);
+    const notes = [this.#sizeNote, this.#seedNote, this.#note, this.#limit];
+    this.node.replaceChildren(this.#promptWarning, ...warnings, ...notes, this.#changes, this.#texts);
   }
 
   /** @param {BarState} bar */
@@ -74,6 +83,7 @@ export class BarNotes {
     this.#bar = bar;
     this.#promptWarning.textContent = plan?.promptField?.dynamic && bar.prompt !== plan.promptField.value ? promptWarning(bar.prompt) : "";
     this.#sizeNote.textContent = plan ? sizeNote(form, plan) : "";
+    this.#seedNote.textContent = plan ? seedNote(form, plan) : "";
     this.#note.textContent = preview?.note(isOvernight) ?? "";
     this.#limit.replaceChildren(...limits.filter((line) => !line.hidden));
     const changes = form ? changesOf(form, plan, bar.inputs) : [];

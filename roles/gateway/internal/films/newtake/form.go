@@ -92,7 +92,8 @@ type form struct {
 	Declined  string    `json:"declined"`
 	Open      string    `json:"open"`
 	Estimate  estimate  `json:"estimate"`
-	Seeded    bool      `json:"seeded"` // new seeds give different results
+	Seeded    bool      `json:"seeded"`               // new seeds give different results
+	FixedSeed bool      `json:"fixed_seed,omitempty"` // they replace one that a saved workflow fixes
 	Timing    *timing   `json:"timing,omitempty"`
 	Delivered delivered `json:"delivered"`
 	Template  string    `json:"template,omitempty"` // the file that it is, or was made from
@@ -143,7 +144,8 @@ func (s *Service) Form(c *web.Call) {
 			out.add(src.settingField(one), one.Main)
 		}
 	default:
-		out.Estimate, out.Seeded = s.estimate(c, src, graph), len(src.seedGroups()) > 0
+		seeds := src.seedGroups()
+		out.Estimate, out.Seeded, out.FixedSeed = s.estimate(c, src, graph), len(seeds) > 0, src.replacesFixedSeed(seeds)
 		out.Timing, out.Delivered = src.timing(), s.delivered(c, src, graph)
 		_, noDraft := s.cutDraft(src.request)
 		out.TwoStage, out.Draft, out.FullRender = noDraft == nil, src.isFirstStage(), full

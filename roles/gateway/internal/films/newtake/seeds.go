@@ -62,6 +62,20 @@ func (src *source) nodesWithFixedPaidSeeds() map[string]bool {
 	return nodes
 }
 
+// replacesFixedSeed reports whether new seeds replace one that is set to fixed in a saved workflow.
+func (src *source) replacesFixedSeed(groups []seedGroup) bool {
+	if !src.saved {
+		return false
+	}
+	widgetOf := src.located
+	if widgetOf == nil {
+		widgetOf = drawingOf(src.request.ExtraData, src.graph).widgetOf
+	}
+	return slices.ContainsFunc(groups, func(g seedGroup) bool {
+		return slices.ContainsFunc(g.inputs, func(id workflow.InputID) bool { return widgetOf[id].Fixed })
+	})
+}
+
 // nodesBeforeText returns the nodes that reach an output without their result being turned into text.
 func (src *source) nodesBeforeText() map[string]bool {
 	consumed, reached := map[string]bool{}, map[string]bool{}
