@@ -54,6 +54,10 @@ func fitsEveryWidth(t *testing.T, p *browser.Page, name string) {
 func typeOvernight(p *browser.Page, take, side, pixels string) {
 	clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take))
 	playerMenu(p, "^Render tonight…$")
+	typeOvernightSize(p, side, pixels)
+}
+
+func typeOvernightSize(p *browser.Page, side, pixels string) {
 	p.When(`!document.querySelector("dialog[open]") && /night/.test(document.querySelector(".prompt-bar .go .button").textContent)`)
 	waitForBar(p)
 	p.Text(`((size) => size && (size.value = "custom", size.dispatchEvent(new Event("change", { bubbles: true }))))(document.querySelector(".prompt-bar [name=size]")), ""`)
@@ -116,6 +120,31 @@ func TestDailies(t *testing.T) {
 	p.WaitText("Same in both: steps")
 	p.ClickOn(`.player [data-letter=A] .reject`, 1)
 	wait(p, fmt.Sprintf(`[data-take=%q][data-mark=reject]`, render))
+}
+
+func TestFailedOvernightRenderCanBeRetried(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyFilm(t)
+	tooLarge := []map[string]string{{"node": "1", "widget": "width", "value": "16384"}, {"node": "1", "widget": "height", "value": "16384"}}
+	plain := starNewStill(t, ann, "Harbour", 0x305070)
+	smaller := []map[string]string{{"node": "1", "widget": "width", "value": "32"}}
+	ann.JSON(t, "POST", "/workshop/new", map[string]any{"take": plain, "values": smaller, "full_size": tooLarge}, nil)
+	ann.JSON(t, "POST", "/workshop/new", map[string]any{"take": waitForTakes(t, ann, 2)[0].ID, "in_full": true, "overnight": true}, nil)
+	ann.JSON(t, "POST", "/workshop/new", map[string]any{"take": plain, "values": tooLarge, "overnight": true}, nil)
+	instruct(t, a, "class", "overnight", "--until="+time.Now().Add(8*time.Hour).Format("15:04"))
+	const failed = `document.querySelectorAll("[data-job=failed]").length`
+	becomes(t, p, failed, "2")
+	keep(p, "overnight-failed")
+	instruct(t, a, "queue", "pause")
+
+	press(p, "Retry… Take 2 in full")
+	p.Click("^Render now$")
+	becomes(t, p, failed, "1")
+	press(p, "Retry… Take 1 in full")
+	typeOvernightSize(p, "width", "112")
+	p.ClickOn(".prompt-bar .go .button", 1)
+	wait(p, `[data-job=tonight] [title="Width 64 → 112"]`)
+	becomes(t, p, failed, "0")
 }
 
 // ProRes and EXR are shown by their proxies, frame for frame, and go home untouched. A playlist that

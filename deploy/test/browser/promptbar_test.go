@@ -195,6 +195,14 @@ func TestReferencesComeFirstInAPicker(t *testing.T) {
 	wait(p, `.prompt-bar .file[title="newer.png"]`)
 	p.ClickOn(".prompt-bar .file", 1)
 	becomes(t, p, `[...document.querySelectorAll(".picker .tiles button")].map((tile) => tile.title)`, "Keeper,newer.png")
+
+	p.Screen(1280, 800, true)
+	p.Click("^References$")
+	wait(p, `[aria-label="Edit Keeper"]`)
+	keep(p, "references-with-a-start-image")
+	press(p, "Edit Keeper")
+	p.Click("^Remove reference$")
+	p.WaitText("Removed the reference Keeper.")
 }
 
 func TestQueueingSeveralShotsStopsAtAQuota(t *testing.T) {

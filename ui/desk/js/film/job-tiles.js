@@ -6,7 +6,7 @@ import { get, post, unreachable } from "../parts/gate.js";
 import { saveEdit } from "../parts/pending-edits.js";
 import { called } from "../parts/take-names.js";
 import { about, count, place, upper } from "../parts/words.js";
-import { nightSchedule } from "./full-render.js";
+import { nightSchedule, renderInFull } from "./full-render.js";
 import { refresh, state } from "./state.js";
 
 /** @typedef {import("./prompt-bar.js").PromptBar} PromptBar */
@@ -265,8 +265,15 @@ function failed(job, failures, title, bar) {
   );
 }
 
-/** @type {(render: any) => HTMLElement} An overnight render that is waiting or has failed. */
-function overnight({ id, take, state: status, changes, why }) {
+/** @type {(render: any, bar: PromptBar) => unknown} Asks when, or with which settings, to repeat an overnight render that failed. */
+function retryOvernight({ id, take }, bar) {
+  if (!take.draft) return bar.begin({ mode: "overnight", take });
+  const queued = () => refresh().then(() => state.renderedJobs.has(take.job) && send(`dailies/${id}/remove`, {}));
+  return renderInFull({ ids: [take.id], again: true, queued });
+}
+
+/** @type {(render: any, bar: PromptBar) => HTMLElement} An overnight render that is waiting or has failed. */
+function overnight({ id, take, state: status, changes, why }, bar) {
   const name = take ? called(take) : "Deleted take",
     hasFailed = status === "failed",
     summary = hasFailed ? why : nightSchedule(),
@@ -278,6 +285,8 @@ function overnight({ id, take, state: status, changes, why }) {
     el(
       "p",
       el("b.cut", `${name} in full`),
+      hasFailed &&
+        button("Retry…", { look: "plain", acts: true, label: `Retry… ${name} in full`, press: () => retryOvernight({ id, take }, bar) }),
       closeButton(`${hasFailed ? "Dismiss" : "Withdraw"} the overnight render of ${name}`, () => send(`dailies/${id}/remove`, {})),
     ),
   );
@@ -329,7 +338,7 @@ export function jobTiles({ id, jobs, failures, tonight, title }, bar) {
     ...failures.map((job) => tile(job.prompt_id, byCause.get(cause(job)), () => failed(job, byCause.get(cause(job)), name(job), bar))),
     ...tonight.map((render) =>
       tile(render.id, [render.state, render.why, render.take?.n, nightSchedule()], () =>
-        (render.state === "following" ? following : overnight)(render),
+        render.state === "following" ? following(render) : overnight(render, bar),
       ),
     ),
   ];
