@@ -158,6 +158,22 @@ func TestCutFillsTheWindow(t *testing.T) {
 	p.WaitText("A cut can have up to 200 clips.")
 }
 
+func TestCutWithDraftsHasRoomForItsTitle(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyFilm(t)
+	ann.JSON(t, "POST", "/workshop/new", map[string]any{"template": "sketch_text_to_video.json", "draft": true, "shot": map[string]any{"title": "Harbour"}}, nil)
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{waitForTakes(t, ann, 1)[0].ID}, "mark": "star"}, nil)
+	p.Goto(a.URL + "/user001/workshop/cut")
+	p.WaitText("1 draft")
+	for _, width := range []int64{1024, 1181, 1279, 1280, 1360, 1440} {
+		p.Screen(width, 790, false)
+		keep(p, fmt.Sprint("cut-title-", width))
+		if clipped := p.Text(`[...document.querySelectorAll(".film-title .cut, #summary")].find((e) => e.scrollWidth > e.clientWidth)?.textContent ?? ""`); clipped != "" {
+			t.Errorf("at %d pixels, %q is clipped", width, clipped)
+		}
+	}
+}
+
 func TestCutEditedDuringItsRenderCanBeRenderedAgain(t *testing.T) {
 	t.Parallel()
 	p, ann := openCutOf(t, mediatest.Clip{})

@@ -132,4 +132,5 @@ export function exportForEditing() {
 }
 
 /** @type {(press?: () => unknown) => HTMLElement} */
-export const exportButton = (press = exportForEditing) => button("Export for editing", { icon: "save", id: "export-cut", press });
+export const exportButton = (press = exportForEditing) =>
+  button(el("span", "Export", el("span.long-label", " for editing")), { icon: "save", id: "export-cut", press });
