@@ -1206,6 +1206,7 @@ declare namespace API {
       request: {
         key: string;
         value?: string;
+        check?: boolean;
       };
       reply: OptionsListed;
     };

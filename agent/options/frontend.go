@@ -86,14 +86,14 @@ func (o *Options) changeFrontend(ctx context.Context, version string) (cluster.C
 }
 
 // setFrontend switches to a version, or to the default for "", and records the way back.
-func (o *Options) setFrontend(ctx context.Context, previous, version string) error {
+func (o *Options) setFrontend(ctx context.Context, previous, version string, checkOnly bool) error {
 	version = cmp.Or(strings.TrimPrefix(version, "v"), frontend.DefaultVersion)
 	propose := o.node.Load().Core.Propose
 	cmd, err := o.changeFrontend(ctx, version)
-	if err == nil && version != previous {
+	if err == nil && !checkOnly && version != previous {
 		err = cluster.Commit(ctx, propose, &state.SetOption{Key: frontends.PreviousKey, Value: previous})
 	}
-	if err != nil {
+	if err != nil || checkOnly {
 		return err
 	}
 	if err := cluster.Commit(ctx, propose, cmd); err != nil {

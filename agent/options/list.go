@@ -159,8 +159,8 @@ func (o *Options) from(r row) string {
 	return "default"
 }
 
-// Set changes one; "" goes back to what the nodes were started with.
-func (o *Options) Set(ctx context.Context, key, text string) error {
+// Set changes one; "" goes back to what the nodes were started with. With checkOnly, it saves nothing.
+func (o *Options) Set(ctx context.Context, key, text string, checkOnly bool) error {
 	all := o.rows()
 	i := slices.IndexFunc(all, func(r row) bool { return r.Key == key })
 	switch {
@@ -178,7 +178,7 @@ func (o *Options) Set(ctx context.Context, key, text string) error {
 	case all[i].change == nil:
 		return cluster.Errorf(cluster.Conflict, "This setting can't be changed while the workshop is running. %s", all[i].How)
 	case key == frontends.Key:
-		return o.setFrontend(ctx, all[i].Value, text)
+		return o.setFrontend(ctx, all[i].Value, text, checkOnly)
 	}
 	if text == "" && all[i].limit {
 		text = "0"
@@ -188,6 +188,9 @@ func (o *Options) Set(ctx context.Context, key, text string) error {
 		if cmd, err = all[i].change(ctx, text); err != nil {
 			return typed.Sentence(err)
 		}
+	}
+	if checkOnly {
+		return nil
 	}
 	return cluster.Commit(ctx, o.node.Load().Core.Propose, cmd)
 }

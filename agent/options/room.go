@@ -20,13 +20,15 @@ type Listed struct {
 type change struct {
 	Key   string `json:"key"`
 	Value string `json:"value"` // empty restores the value that the machines were started with
+	// Check only validates the value, so that a form can be refused before any of it is saved.
+	Check bool `json:"check"`
 }
 
 // Operations returns those for the workshop settings.
 func (o *Options) Operations() api.Table {
 	list := func(context.Context) (Listed, error) { return Listed{o.List()}, nil }
 	set := func(ctx context.Context, in change) (Listed, error) {
-		err := o.Set(ctx, in.Key, strings.TrimSpace(in.Value))
+		err := o.Set(ctx, in.Key, strings.TrimSpace(in.Value), in.Check)
 		return Listed{o.List()}, err
 	}
 	return api.Table{

@@ -100,6 +100,16 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	admin.WaitText("Did you mean Australia/Perth?")
 	keep(admin, "zone-5-settings")
 	admin.Text(`document.querySelector('input[name="time-zone"]').value = "Australia/Perth"`)
+	admin.Text(`document.querySelector('input[name="queued"]').value = "many"`)
+	admin.Click("^Save$")
+	wait(admin, `input[name="queued"]:focus`)
+	var class struct {
+		Zone string `json:"time_zone"`
+	}
+	if a.Client("user001").JSON(t, "GET", "/workshop/class", nil, &class); class.Zone != "Australia/Sydney" {
+		t.Errorf("a refused form changed the time zone to %s", class.Zone)
+	}
+	admin.Text(`document.querySelector('input[name="queued"]').value = "5"`)
 	admin.Click("^Save$")
 	perth := clockIn("Australia/Perth", end)
 	admin.WaitText("Wind down until " + perth)

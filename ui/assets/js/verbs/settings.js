@@ -61,10 +61,13 @@ export const settings = operation("settings.set", async (key) => {
     title: "Workshop settings", yes: "Save",
     body: [answer.settings.filter((s) => !isAdvanced(s)).map(field), fold("Advanced", "", answer.settings.filter(isAdvanced).map(field))],
     do: async (box) => {
-      for (const input of box.querySelectorAll("[name]:not(:disabled)")) {
-        if (input.value === was.get(input.name)) continue;
-        if (!(await ask({ key: input.name, value: input.value }, "api/settings"))) return (input.focus(), false);
-        was.set(input.name, input.value);
+      const changes = [...box.querySelectorAll("[name]:not(:disabled)")]
+        .map((input) => ({ input, key: input.name, value: input.value })).filter(({ key, value }) => value !== was.get(key));
+      for (const check of changes.length > 1 ? [true, false] : [false]) { // One refused value must leave all unsaved.
+        for (const { input, key, value } of changes) {
+          if (!(await ask({ key, value, check }, "api/settings"))) return (input.focus(), false);
+          if (!check) was.set(key, value);
+        }
       }
       return toast("Saved.");
     },
