@@ -2544,6 +2544,7 @@ declare namespace API {
     instructor?: boolean;
     advice?: string;
     priority_until?: number;
+    view_declined?: number;
   };
   type PicturesFactsReply = {
     private?: boolean;

@@ -32,6 +32,8 @@ func (v *Core) classroom(grid []status.Person) (out status.Classroom) {
 			}
 			if t.MayLook(grid[i].Name, v.Now().Add(-cluster.ClockJump()).UnixMilli()) {
 				grid[i].Look = true
+			} else {
+				grid[i].ViewDeclined = t.Looks(grid[i].Name).Declined()
 			}
 		}
 	})

@@ -16,6 +16,15 @@ type Looks struct {
 	Since int64        `cbor:"6,keyasint,omitempty" json:"since,omitempty"` // they have allowed it without a break since then
 }
 
+// Declined returns when the participant declined, or 0 if they have since been asked again or have allowed viewing.
+// Revoking access that nobody used counts as declining, at the time when it was granted.
+func (l Looks) Declined() int64 {
+	if l.Until > 0 || l.Asked > 0 || slices.ContainsFunc(l.Last, func(v Look) bool { return !v.Results && v.At >= l.Since }) {
+		return 0
+	}
+	return l.Since
+}
+
 // Look is one look of the instructor's into somebody's ComfyUI, or at what their jobs made.
 type Look struct {
 	At      int64  `cbor:"1,keyasint" json:"at"`

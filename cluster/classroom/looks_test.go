@@ -61,3 +61,21 @@ func TestLooksEndWithWhatAllowedThem(t *testing.T) {
 		t.Error("bob may be looked at when the class was told, and not before")
 	}
 }
+
+func TestDeclinedLastsUntilTheNextRequestOrAnswer(t *testing.T) {
+	class := classroom.New()
+	ask, allow, decline := &classroom.LookAt{User: "ann"}, &classroom.AllowLook{User: "ann", Until: 100}, &classroom.AllowLook{User: "ann"}
+	for i, step := range []struct {
+		cmd  cluster.Command
+		want int64
+	}{{ask, 0}, {decline, 2}, {&classroom.LookAt{User: "ann", Results: true}, 2}, {ask, 0}, {allow, 0}, {ask, 0}, {decline, 0}, {ask, 0}, {decline, 9}} {
+		change, err := class.Plan(step.cmd, int64(i+1), "admin")
+		if err != nil {
+			t.Fatal(err)
+		}
+		change()
+		if got := class.Looks("ann").Declined(); got != step.want {
+			t.Errorf("after step %d, Declined is %d, want %d", i+1, got, step.want)
+		}
+	}
+}

@@ -455,6 +455,8 @@ type Person struct {
 	Advice string `json:"advice,omitempty"`
 	// PriorityUntil is when their jobs stop going first, or 0 if they have no priority.
 	PriorityUntil int64 `json:"priority_until,omitempty"`
+	// ViewDeclined is when they declined to have their workspace viewed, or 0.
+	ViewDeclined int64 `json:"view_declined,omitempty"`
 }
 
 // Act is one line of the audit.

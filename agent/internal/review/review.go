@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/sharing"
@@ -54,7 +55,7 @@ func (s *Service) Operations() api.Table {
 	return api.Table{
 		api.Op("shares.list", "GET /api/shares", api.Staff, api.Raw[listRequest, listing]("", s.serveList), "List the takes shared with the instructor or the class."),
 		api.Op("shares.set-playlist", "POST /api/shares/playlist", api.Staff, api.JSON(s.setPlaylist), "Set the screening playlist."),
-		api.Op("shares.withdraw", "POST /api/shares/withdraw", api.Staff, api.JSON(s.withdraw), "Withdraw a shared take. Its owner keeps it.", &sharing.Withdraw{}).Needs("share"),
+		api.Op("shares.withdraw", "POST /api/shares/withdraw", api.Staff, api.JSON(s.withdraw), "Withdraw a shared take. Its owner keeps it, and gets a message.", &sharing.Withdraw{}).Needs("share"),
 		api.Op("comments.list", "GET /api/shares/comments", api.Staff, api.JSON(s.comments), "List a shared take's comments.").Needs("share"),
 		api.Op("comments.add", "POST /api/shares/comments", api.Staff, api.JSON(s.addComment), "Add a comment.").Needs("share", "text"),
 		api.Op("comments.remove", "POST /api/shares/comments/remove", api.Staff, api.JSON(s.removeComment),
@@ -177,8 +178,15 @@ type shareRequest struct {
 }
 
 func (s *Service) withdraw(ctx context.Context, in shareRequest) (listing, error) {
-	if err := cluster.Commit(ctx, s.propose.As(cluster.Actor(ctx)), &sharing.Withdraw{Share: shared.ParseID(in.Share), By: viewer(ctx)}); err != nil {
+	before, propose, id := s.store.Views(viewer(ctx)), s.propose.As(cluster.Actor(ctx)), shared.ParseID(in.Share)
+	if err := cluster.Commit(ctx, propose, &sharing.Withdraw{Share: id, By: viewer(ctx)}); err != nil {
 		return listing{}, err
+	}
+	if i := slices.IndexFunc(before, func(v shared.View) bool { return shared.ParseID(v.ID) == id }); i >= 0 {
+		text := "I withdrew your shared take “" + before[i].Title + "”. You still have the take and its comments."
+		if err := cluster.Commit(ctx, propose, &classroom.Say{Text: text, To: []cluster.User{before[i].Owner}}); err != nil {
+			return listing{}, cluster.Errorf(cluster.Unavailable, "The take was withdrawn, but its owner couldn't be told. Send them a message.")
+		}
 	}
 	return s.list(ctx, ""), nil
 }

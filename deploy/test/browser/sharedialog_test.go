@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -96,4 +97,11 @@ func TestSharingFromTheFilmPage(t *testing.T) {
 	board.WaitText("No shared takes yet.")
 	p.WaitText("This take is no longer shared.")
 	p.WaitText("Nothing has been shared with you yet.")
+	for c, want := range map[*e2e.Client]int{ann: 0, bob: 1} {
+		var class struct{ Said []struct{ Text string } }
+		c.JSON(t, "GET", "/workshop/class", nil, &class)
+		if len(class.Said) != want || want > 0 && !strings.Contains(class.Said[0].Text, "I withdrew your shared take “Harbour at dusk”.") {
+			t.Errorf("%s has the messages %v", c.User, class.Said)
+		}
+	}
 }

@@ -4,7 +4,7 @@ import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { jobsOf, participants, pauseOf, personOf } from "../status.js";
-import { now, view } from "../store.js";
+import { listen, now, view } from "../store.js";
 import { count } from "../words.js";
 import { act, ask, call, can, operation } from "./do.js";
 import { field, formDialog } from "./form.js";
@@ -50,12 +50,23 @@ export const signOut = operation("people.sign-out", (name) =>
 
 export const lowerHand = can((name) => act({ verb: "hand", user: name }, `Lowered ${call(name)}'s hand.`));
 
+/** @type {Map<string, number | undefined>} Who this page asked for access, and when they had last declined. */
+const awaited = new Map();
+listen(() => {
+  for (const [name, before] of awaited) {
+    const { look, view_declined: declined } = personOf(view, name), hasDeclined = declined && declined !== before;
+    if (hasDeclined) toast(`${call(name)} declined your request to view their workspace.`);
+    if (hasDeclined || look) awaited.delete(name);
+  }
+});
+
 /** workspace opens somebody's ComfyUI to look only, or asks them for it. */
 export const workspace = can(async (name) => {
-  const answer = await ask({ user: name }, "api/look");
+  const declined = personOf(view, name).view_declined, answer = await ask({ user: name }, "api/look");
   if (!answer) return;
+  if (answer.asked) awaited.set(name, declined);
   if (answer.asked) toast(`Request sent to ${call(name)}. If they accept, the button will change to “View workspace”.`);
-  else if (!open(answer.url, "_blank", "noopener")) toast(`Opening ${call(name)}'s workspace in a new tab (view only). They'll be able to see that you viewed it.`);
+  else if (!open(`${answer.url}?resume`, "_blank", "noopener")) toast(`Opening ${call(name)}'s workspace in a new tab (view only). They'll be able to see that you viewed it.`);
 });
 
 /** toldOfLooks notes that the class was told that it may be looked at, or takes that back. */

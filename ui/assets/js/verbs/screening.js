@@ -80,7 +80,7 @@ export const withdraw = can((take, withdrawn) =>
     danger: true,
     body: el(
       "p",
-      `It will no longer be shared with anyone, and will be removed from the playlist. ${take.owner_name} keeps the take and its comments, and can share it again.`,
+      `It will no longer be shared with anyone, and will be removed from the playlist. ${take.owner_name} gets a message, keeps the take and its comments, and can share it again.`,
     ),
     do: async () => {
       if (!(await ask({ share: take.id }, "api/shares/withdraw"))) return false;

@@ -83,6 +83,7 @@ export function drawPerson() {
     ["question", p.hand > 0 && question(p), help],
     ["trouble", trouble(p, s, ended), help],
     ["deeds", { name: p.name, disabled: p.disabled, paused, look: p.look }, deeds],
+    ["declined", p.view_declined > now() - 3_600_000 && p.view_declined, declined],
     ["priority", p.priority_until > now() && p.priority_until, priority],
     ["work", jobs.length > 0 && { jobs, paused: view.head.paused }, work],
     ["results", resultsOf(shown, ended[0]?.id ?? "", changed), takes],
@@ -152,6 +153,9 @@ function deeds({ name, disabled, paused, look }) {
 }
 
 /** @type {(end: number) => HTMLElement} */
+/** @type {() => HTMLElement} */
+const declined = () => el("section", el("p.quiet", "They declined to let you view their workspace."));
+
 const priority = (end) => el("section", el("p.quiet", `Their jobs have priority until ${clock(end)}.`));
 
 function work({ jobs, paused }) {
