@@ -37,6 +37,10 @@ func (g *comfyAPI) static(c *web.Call) {
 // script of ours is needed, and it works over whatever another user of the same browser
 // left behind.
 func (g *comfyAPI) home(c *web.Call) {
+	if c.ID.LooksAt() != "" && c.QueryArgs().Has("resume") && !g.worksInComfyUI(c.User) {
+		web.Redirect(c.RequestCtx, c.Prefix+"/workshop/film", fasthttp.StatusFound)
+		return
+	}
 	if c.ID.LooksAt() != "" {
 		g.looks.Page(c)
 		return

@@ -88,6 +88,18 @@ func TestWhoLooksChangesNothing(t *testing.T) {
 	fmt.Printf("looks tried=%d refused=%d changed=%d\n", tried, changes, changed)
 }
 
+func TestAViewOpensOnThePageThatWasUsedLast(t *testing.T) {
+	w := open(t, options{visited: true})
+	at := w.look(bob, signin.Identity{})
+	for page, want := range map[string]string{"film": at + "/workshop/film", "comfyui": ""} {
+		w.post(bob, "/settings/Workshop.LastPage", quoted(page)).want(t, 200)
+		if got := w.ask(ask{method: "GET", target: at + "/?resume"}).header.Get("Location"); got != want {
+			t.Errorf("after %s, the view leads to %q, want %q", page, got, want)
+		}
+		w.ask(ask{method: "GET", target: at + "/"}).want(t, 200)
+	}
+}
+
 // TestALookIsApart: its page has nothing of the browser that it is in, and leaves nothing.
 func TestALookIsApart(t *testing.T) {
 	w := open(t, options{})

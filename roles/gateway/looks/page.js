@@ -31,6 +31,10 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
   bar.style = "position:fixed;z-index:99999;left:50%;bottom:12px;transform:translateX(-50%);padding:8px 16px;border-radius:8px;background:#f5f5f7;color:#1d1d1f;" +
     "font:14px/1.4 system-ui,sans-serif;box-shadow:0 2px 12px #0008;pointer-events:none;white-space:nowrap";
   const base = location.pathname.replace(/[^/]*$/, "");
+  const status = document.createTextNode("");
+  const film = Object.assign(document.createElement("a"), { href: `${base}workshop/film`, textContent: "View Film" });
+  film.style = "margin-left:12px;color:inherit;text-decoration:underline;pointer-events:auto";
+  bar.append(status, film);
   const ask = async path => {
     const answer = await fetch(base + path);
     if (!answer.ok) throw Object.assign(new Error(path), { over: answer.status === 403 });
@@ -76,7 +80,7 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
     const now = await ask("state");
     const zone = await import(`${base}workshop/ui/assets/js/zone.js`);
     zone.setZone(now.time_zone);
-    bar.textContent = `Viewing ${now.name}'s workspace (read-only). Access ends at ${zone.clockWithZone(now.until)}.`;
+    status.data = `Viewing ${now.name}'s workspace (read-only). Access ends at ${zone.clockWithZone(now.until)}.`;
     if (!bar.isConnected) document.body.append(bar);
     if (!document.title.startsWith(now.name)) document.title = now.name + ": ComfyUI";
     if (!ready() || now.work === shown) return;

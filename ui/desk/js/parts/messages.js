@@ -20,6 +20,7 @@
  * @property {string} [shares_version] Only used with an older gateway, which lacks my_shares_version.
  * @property {{title?: string, read_only?: boolean, last_day?: string}} [course]
  * @property {string} user
+ * @property {string} name
  * @property {{kind: string, name: string, at: number}[]} [lost] The latest of the lost files.
  * @property {number} [lost_count]
  */

@@ -157,8 +157,17 @@ export function showFilmNotice(text) {
   draw();
 }
 
+/** @type {(name: string) => Item} A viewer gets this instead of the participant's messages, which only they can answer. */
+const viewerItem = (name) => ({
+  key: "viewer",
+  status: true,
+  text: `Viewing ${name}'s workspace (read-only).`,
+  buttons: [{ words: "View ComfyUI", href: "../" }],
+});
+
 function draw() {
-  if (state || monitor?.down) inbox.show([...messages.items(), ...conditionItems(), ...filmItems, ...courseItems()]);
+  if (state && origin === "null") inbox.show([viewerItem(state.name)]);
+  else if (state || monitor?.down) inbox.show([...messages.items(), ...conditionItems(), ...filmItems, ...courseItems()]);
 }
 
 /** @param {import("./messages.js").ClassState} next */
