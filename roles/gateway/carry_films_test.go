@@ -32,7 +32,7 @@ func TestDownloadAllHasEveryFilm(t *testing.T) {
 			}
 		}
 	}
-	if !strings.Contains(home["References.csv"], "Keeper,ComfyUI/input/face.png") || !strings.HasSuffix(home["Takes.csv"], ",Rain,1\n") {
+	if !strings.Contains(home["References.csv"], "Keeper,ComfyUI/input/face.png") || !strings.HasSuffix(home["Takes.csv"], ",Rain,1,\n") {
 		t.Errorf("the references are %q, and the takes %q", home["References.csv"], home["Takes.csv"])
 	}
 	list := home["Films/rain (2)/Shots.csv"]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/roles/gateway/assets"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
@@ -119,6 +120,7 @@ func (g *core) buildStorage() {
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Runner: g.converter, TempDir: cfg.UploadDir, Logger: g.log, Now: cfg.Now,
 		Starred: retention{g.filmStore, cfg, g.life}.exempts, InCut: cut.Usage{Films: g.filmStore}.Contains,
+		Labels: func(c *web.Call) map[files.Place]string { return g.takes.Labels(c) }, // g.takes is built later
 	})
 	g.models = &ownmodels.Desk{
 		Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil),

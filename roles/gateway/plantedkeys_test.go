@@ -62,7 +62,7 @@ var routesWithKeys = []string{
 	"GET /api/v2/jobs/{id}", "GET /api/v2/jobs/{id}/workflow", "GET /api/workflow_templates/{pack}/{file}",
 	"GET /workshop/desk", "GET /workshop/takes", "GET /workshop/takes/{take}", "GET /workshop/takes/{take}/workflow", "GET /workshop/new",
 	"GET /workshop/takes/home.zip", "GET /workshop/cut", "GET /workshop/cut/clips/{id}", "GET /workshop/cut/export.zip",
-	"GET /workshop/film", "GET /workshop/waiting", "GET /workshop/queue", "GET /workshop/failures", "GET /workshop/dailies",
+	"GET /workshop/film", "GET /workshop/files", "GET /workshop/waiting", "GET /workshop/queue", "GET /workshop/failures", "GET /workshop/dailies",
 }
 
 const keyClasses = `{

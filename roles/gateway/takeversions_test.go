@@ -2,7 +2,10 @@ package gateway_test
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -34,6 +37,28 @@ func withVersion(t *testing.T, o options) (f *filmmaker, draft, full string) {
 	f.renderInFull(take, false)
 	f.runAll()
 	return f, take.versions[0], take.versions[1]
+}
+
+func TestFileListsTellADraftFromItsFullRender(t *testing.T) {
+	f, draft, full := withVersion(t, options{})
+	home, page := f.unzipped(ann, "/workshop/takes/home.zip"), f.get(ann, "/workshop/files").body
+	versions := map[string]string{}
+	for _, row := range takesCSV(t, home) {
+		if home[row["File"]] != "" {
+			versions[path.Base(row["File"])] = row["Version"]
+		}
+	}
+	if want := map[string]string{"001 " + f.files[draft].name: "draft", "001 " + f.files[full].name: "full render"}; !maps.Equal(versions, want) {
+		t.Errorf("the export has %v, want %v", versions, want)
+	}
+	for id, stage := range map[string]string{draft: "draft", full: "full render"} {
+		if !regexp.MustCompile(regexp.QuoteMeta(f.files[id].name) + ` <span[^>]*>Take 1 · [^<]+ · ` + stage + `<`).MatchString(page) {
+			t.Errorf("My files doesn't name the %s:\n%s", stage, page)
+		}
+		if sheet := home["Contact sheet.html"]; !regexp.MustCompile(`Take 1 · ` + stage + `[^<]*<br>001 ` + regexp.QuoteMeta(f.files[id].name)).MatchString(sheet) {
+			t.Errorf("the contact sheet doesn't name the file of the %s:\n%s", stage, sheet)
+		}
+	}
 }
 
 func TestCutUsesAnotherVersionIfOneIsDeleted(t *testing.T) {

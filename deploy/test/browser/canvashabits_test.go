@@ -79,7 +79,7 @@ func checkSlowUpload(t *testing.T, p *browser.Page, c *e2e.Client) {
 		t.Errorf("an upload that timed out and one that was cancelled ended with %s", outcomes)
 	}
 	dropFile(p, "1", "feature.mp4", "video/mp4", 60_000_000)
-	inboxShows(t, p, "feature.mp4 wasn't uploaded", "Not enough storage")
+	inboxShows(t, p, "feature.mp4 wasn't uploaded", "Not enough storage", "no longer need in My files", "Open My files")
 	keep(p, "upload-refused")
 	p.Click("^OK$")
 }

@@ -237,6 +237,26 @@ func TestUploadGoesOnAfterABreak(t *testing.T) {
 	}
 }
 
+func TestStorageRefusalLinksToMyFiles(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyFilm(t)
+	upload(t, ann, nil, "pier.png", photo(t, 0))
+	instruct(t, a, "queue", "quota", "user001", "--disk=1B")
+	check := func(within string) {
+		p.WaitText("Delete files you no longer need in My files, or ask")
+		becomes(t, p, fmt.Sprintf(`document.querySelector(%q).pathname`, within+" a"), "/user001/workshop/files")
+		keep(p, "storage-refusal"+within)
+	}
+	chooseTemplate(p, "sketch_text_to_image")
+	typePrompt(p, "Fog")
+	p.ClickOn(".prompt-bar .go .button", 1)
+	check(".trouble")
+	p.Goto(a.URL + "/user001/workshop/uploads")
+	p.WaitText("Drop footage")
+	p.Text(dropped)
+	check(".refused")
+}
+
 func TestClearingTheQueueCancelsRendersThatWaitForAnEarlierShot(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)

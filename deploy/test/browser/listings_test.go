@@ -85,7 +85,7 @@ func TestMyFilesAsksBeforeDeleting(t *testing.T) {
 	a := start(t, usual)
 	ann := a.Client("user001")
 	for colour := range 2 {
-		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(0x203040+colour, 32, 0.1, 1)}, nil)
+		starNewStill(t, ann, "Harbour", 0x203040+colour)
 	}
 	e2e.Until(t, time.Minute, "both results are listed", func() bool {
 		_, _, page, err := ann.Do("GET", "/workshop/files", nil)
@@ -93,6 +93,7 @@ func TestMyFilesAsksBeforeDeleting(t *testing.T) {
 	})
 	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/files", User: "user001", Password: ann.Pass, FrontendLabel: "files"})
 	wait(p, "#top nav")
+	p.WaitText("Take 2 · Harbour")
 	p.ClickOn(`[name="file"]`, 1)
 	keepBoth(p, "files", "h1")
 	p.Screen(390, 844, false)

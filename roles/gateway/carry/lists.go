@@ -42,7 +42,7 @@ const maxPromptCell = 4000
 func takesTable(list []packed, zone cluster.TimeZone) []byte {
 	rows := [][]string{{
 		"File", "Shot", "Take", "Mark", "Note", "Made (UTC)", "Seed", "Steps", "Model", "GPU seconds", "Frames", "Frames a second",
-		"Seconds", "Variable frame rate", "Audio channels", "Clip name", "Made (workshop time)", "All seeds", "Prompt", "Film", "Shot number",
+		"Seconds", "Variable frame rate", "Audio channels", "Clip name", "Made (workshop time)", "All seeds", "Prompt", "Film", "Shot number", "Version",
 	}}
 	for i := range list {
 		t := &list[i]
@@ -63,7 +63,7 @@ func takesTable(list []packed, zone cluster.TimeZone) []byte {
 			spreadsheet.Seed(t.Facts.Seed()), number(t.Facts.Steps), spreadsheet.Text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames())))), formatRate(t.video.Rate.Float()),
 			seconds, variable, number(int64(t.video.Audio.Channels)), spreadsheet.Text(t.Clip), zone.Stamp(made, time.DateTime),
 			spreadsheet.Seed(strings.Join(t.Facts.Seeds, " ")), spreadsheet.Text(cluster.Plain(prompt, maxPromptCell)),
-			spreadsheet.Text(t.Film), number(int64(t.ShotNumber)),
+			spreadsheet.Text(t.Film), number(int64(t.ShotNumber)), t.Stage(),
 		})
 	}
 	return spreadsheet.CSV(rows)

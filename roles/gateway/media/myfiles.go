@@ -28,8 +28,8 @@ const maxListed = 200
 
 // myFile is one line of a person's page of files.
 type myFile struct {
-	Value, Name, Kind, Size, Day, Link string
-	InCut                              bool
+	Value, Name, Kind, Size, Day, Link, Take string
+	InCut                                    bool
 }
 
 //go:embed myfiles.html
@@ -47,6 +47,10 @@ func (m *Store) FilesPage(c *web.Call) {
 	if m.cfg.InCut != nil {
 		inCut = m.cfg.InCut(c, c.User)
 	}
+	var labels map[files.Place]string
+	if m.cfg.Labels != nil {
+		labels = m.cfg.Labels(c)
+	}
 	var rows []myFile
 	for _, f := range all[:min(len(all), maxListed)] {
 		kind := "Result"
@@ -58,7 +62,7 @@ func (m *Store) FilesPage(c *web.Call) {
 			name = f.Place.Subfolder + "/" + name
 		}
 		link := url.Values{"filename": {f.Place.Name}, "subfolder": {f.Place.Subfolder}, "type": {string(f.Place.Area)}}
-		rows = append(rows, myFile{valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), c.TimeZone.Day(time.UnixMilli(f.Created)), "/" + string(c.User) + "/view?" + link.Encode(), inCut(&f)})
+		rows = append(rows, myFile{valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), c.TimeZone.Day(time.UnixMilli(f.Created)), "/" + string(c.User) + "/view?" + link.Encode(), labels[f.Place], inCut(&f)})
 	}
 	bound := ""
 	if m.cfg.Bound != nil {

@@ -52,6 +52,8 @@ type Config struct {
 	Starred               func(cluster.User, files.Place) bool // a result that stays however old it is. Nil: none
 	// UploadProxy serves the proxy of an uploaded video. Nil: none
 	UploadProxy func(*web.Call, files.File)
+	// Labels names the take that each of the caller's results belongs to. Nil: none
+	Labels func(*web.Call) map[files.Place]string
 	// InCut returns a test for the files in a user's cut. Nil: none
 	InCut   func(context.Context, cluster.User) func(*files.File) bool
 	Runner  *ffmpeg.Runner // for ffprobe. Nil: one with its own limits

@@ -16,7 +16,7 @@ async function refusal(response) {
     .clone()
     .json()
     .catch(() => undefined);
-  return said?.error?.message ?? `The server refused it (HTTP ${response.status}).`;
+  return said?.error?.message?.replace(/ at \/\S+\/workshop\/files/, " in My files") ?? `The server refused it (HTTP ${response.status}).`;
 }
 
 /**
@@ -84,6 +84,7 @@ export function followUploads(changed) {
 export function uploads() {
   const names = [...slow].map(({ name }) => name).join(", ");
   const buttons = [
+    ...(failure?.reason.includes("My files") ? [{ words: "Open My files", href: "workshop/files", target: "_blank" }] : []),
     { words: "Open Uploads", press: () => void open("workshop/uploads", "_blank") },
     { words: "OK", press: () => void (failure = undefined) },
   ];

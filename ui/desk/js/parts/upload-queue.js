@@ -1,6 +1,6 @@
 // Uploads files one at a time, and lists their progress.
 import { throughDropouts } from "./connection.js";
-import { act, button, el, keep } from "./dom.js";
+import { act, button, el, keep, withFilesLink } from "./dom.js";
 import { post } from "./gate.js";
 import { send } from "./send.js";
 import { size } from "./words.js";
@@ -100,7 +100,7 @@ export class UploadQueue {
         el("b", name),
         button(action, { "aria-label": `${action} ${name}`, press: () => act(this.#cancel(upload)) }),
         el("span.meter", { style: { "--done": (100 * upload.have) / (upload.size || 1) } }, el("i")),
-        error ? el("p.refused", { role: "alert" }, error) : el("p.quiet", progressOf(upload)),
+        error ? el("p.refused", { role: "alert" }, withFilesLink(error)) : el("p.quiet", progressOf(upload)),
       );
     });
   }
