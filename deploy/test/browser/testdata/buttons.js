@@ -57,14 +57,18 @@ globalThis.watchButtons = (root, reply) => {
   function visible() {
     const scope = all("[role=menu]:popover-open").at(-1) ?? all("dialog:modal").at(-1) ?? document.querySelector(root);
     for (const fold of scope.querySelectorAll("details")) fold.open = true;
-    return [...scope.querySelectorAll(controls)].filter((one) => one.checkVisibility({ visibilityProperty: true }) && !one.disabled && one.ariaDisabled !== "true");
+    return [...scope.querySelectorAll(controls)].filter(
+      (one) => one.checkVisibility({ visibilityProperty: true }) && !one.disabled && one.ariaDisabled !== "true",
+    );
   }
 
   /** Fills in the form around a button, which might otherwise have nothing to send. */
   function find(name) {
     const control = visible().find((one) => nameOf(one) === name);
     for (const field of control?.closest("dialog.dialog, form, li, .comment-form")?.querySelectorAll("textarea, input") ?? []) {
-      const sample = { text: "Sample", textarea: "Sample", password: "sample-password", number: "1", url: "https://example.invalid/a" }[field.type];
+      const sample = { text: "Sample", textarea: "Sample", password: "sample-password", number: "1", url: "https://example.invalid/a" }[
+        field.type
+      ];
       if (!sample || field.value || !field.checkVisibility()) continue;
       field.value = sample;
       for (const type of ["input", "change"]) field.dispatchEvent(new Event(type, { bubbles: true }));
