@@ -48,7 +48,7 @@ func newClass(core *core, films *films) *class {
 		Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now,
 		Handouts: g.userdata.Handouts, Titles: g.catalog.Titles, Shares: g.shared.Version, OwnShares: g.shared.OwnVersion,
 		Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: cfg.TimeZone, Course: cfg.Course,
-		MissingRoutes: g.missingRouteNotices, Repeats: films.repeatNotices, Losses: cfg.Losses, Account: g.accountID,
+		MissingRoutes: g.missingRouteNotices, Repeats: films.repeatNotices, Losses: cfg.Losses, Account: g.accountID, Joined: g.joined,
 	})
 	g.packs = &ownpacks.Desk{Leader: cfg.Packs, Quotas: g.sys.Quotas}
 	g.captures = &capture.Service{System: g.sys, Catalog: g.catalog, Known: g.caps, Instructor: cfg.PriorityUser}

@@ -45,6 +45,15 @@ func (g *core) accountSuffix(u cluster.User) (suffix string) {
 	return suffix
 }
 
+// joined returns when an account was added. It tells apart people who have had the same username.
+func (g *core) joined(u cluster.User) (at int64) {
+	g.cfg.Tables.People(func(t *people.Table) {
+		p, _ := t.Person(u)
+		at = p.Created
+	})
+	return at
+}
+
 // accountID changes when a username is added again, gets a new password or has all its sessions ended.
 func (g *core) accountID(u cluster.User) (id string) {
 	g.cfg.Tables.People(func(t *people.Table) {

@@ -157,6 +157,25 @@ func TestNextSignInEndsAnOpenCanvas(t *testing.T) {
 	}
 }
 
+func TestReusedUsernameGetsNoUnsentWork(t *testing.T) {
+	t.Parallel()
+	c := newSharedComputer(t, usual)
+	first := c.open("user001", "workshop/film")
+	chooseTemplate(first, "sketch_text_to_video")
+	typePrompt(first, unsavedText)
+	e2e.Until(t, time.Minute, "the browser keeps the prompt", func() bool { return holdsUnsavedText(first) })
+	instruct(t, c.agent, "user", "remove", "user001", "--files", "--yes")
+	instruct(t, c.agent, "user", "add", "user001")
+
+	second := browser.Open(t, browser.Options{URL: strings.Replace(link(t, c.agent, "user001"), c.agent.URL, c.url, 1) + "&next=/user001/workshop/film", Browser: c.browser})
+	second.Submit()
+	wait(second, "button.me")
+	waitForBar(second)
+	if second.Text(barPrompt) == unsavedText || holdsUnsavedText(second) {
+		t.Error("the next person has the first one's prompt")
+	}
+}
+
 func TestCanvasSaysThatItsSessionHasEnded(t *testing.T) {
 	t.Parallel()
 	c := newSharedComputer(t, usual)

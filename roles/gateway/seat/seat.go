@@ -42,6 +42,8 @@ type Config struct {
 	Losses Losses
 	// Account returns an ID that changes when a username may have passed to someone else. It may be nil.
 	Account func(cluster.User) string
+	// Joined returns when an account was added, which a new password doesn't change. It may be nil.
+	Joined func(cluster.User) int64
 }
 
 // Losses lists a user's lost files, the latest first. state.Machine implements it.
@@ -108,6 +110,7 @@ type now struct {
 	Course   courseState  `json:"course,omitzero"`
 
 	Account       string `json:"account,omitempty"`
+	Joined        int64  `json:"joined,omitempty"`
 	MissingRoutes any    `json:"missing_routes,omitempty"`
 	Repeats       any    `json:"repeats,omitempty"`
 
@@ -161,6 +164,9 @@ func (s *Seats) of(u cluster.User) now {
 	n.TimeZone = s.cfg.TimeZone().Name()
 	if s.cfg.Account != nil {
 		n.Account = s.cfg.Account(u)
+	}
+	if s.cfg.Joined != nil {
+		n.Joined = s.cfg.Joined(u)
 	}
 	if s.cfg.OwnShares != nil {
 		n.MyShares = s.cfg.OwnShares(u)

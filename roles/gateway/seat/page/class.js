@@ -66,7 +66,7 @@ const unsavedWorkflows = () => (app.extensionManager?.workflow?.modifiedWorkflow
 
 function show() {
   if (!now) return; // the gateway has not said yet how things stand
-  if (claimBrowser(now.user)) { // The frontend may already have read the previous person's workflows.
+  if (claimBrowser(now)) { // The frontend may already have read the previous person's workflows.
     history.replaceState(null, "", startAddress);
     return endTab();
   }

@@ -87,21 +87,23 @@ export function followSignIn(page) {
 }
 
 /**
- * Deletes anything that someone else left in the browser, and returns whether it did.
- * @param {string} name Who the server says is signed in.
+ * Deletes anything that someone else left in the browser.
+ * @param {{user: string, joined?: number}} now Who the server says is signed in. A username can pass to another person.
+ * @returns {string} The username of the person whose work it deleted, or "".
  */
-export function claimBrowser(name) {
-  if (user && name !== user) tab.replaced();
-  if (user || origin === "null") return false;
-  user = name;
-  const wasOthers = isReplaced();
-  if (wasOthers) clearStorage();
+export function claimBrowser(now) {
+  const owner = `${now.user} ${now.joined}`;
+  if (user && owner !== user) tab.replaced();
+  if (user || origin === "null") return "";
+  user = owner;
+  const previous = isReplaced() ? storedOwner().split(" ")[0] : "";
+  if (previous) clearStorage();
   try {
-    localStorage.setItem(ownerKey, name);
+    localStorage.setItem(ownerKey, owner);
   } catch {
     // Storage is blocked or full.
   }
-  return wasOthers;
+  return previous;
 }
 
 /** Opens the page that asks whether to sign out. */
