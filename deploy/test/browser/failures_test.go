@@ -76,6 +76,12 @@ func TestEditAndRetryRunsTheChosenPrompt(t *testing.T) {
 	becomes(t, p, barPrompt, "Fog")
 	p.WaitText("Your unsent prompt will return")
 	chooseInput(p, "pier.png")
+	const askAsSignOut = `new Promise((resolve) => Object.assign(new BroadcastChannel("workshop.sign-out"), {
+		onmessage: ({ data }) => resolve(String(data.unsaved)),
+	}).postMessage({ asking: true }))`
+	if listed := p.Text(askAsSignOut); !strings.Contains(listed, "Half a sen") {
+		t.Errorf("signing out would only warn of %q", listed)
+	}
 	queueFromBar(p)
 	becomes(t, p, barPrompt, "Half a sen")
 	becomes(t, p, failed, "2")

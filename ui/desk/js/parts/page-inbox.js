@@ -44,7 +44,8 @@ function unsentTexts(within = "") {
   );
   const typed = [...fields].map((field) => typedIn.has(field) && field.value);
   const { owner, entries = [] } = store.get("drafts", {});
-  const drafts = owner === state?.user ? entries.map((/** @type {any} */ [, draft]) => !draft.sent && draft.prompt) : [];
+  const drafts =
+    owner === state?.user ? entries.flatMap((/** @type {any} */ [, draft]) => draft.prompts ?? (!draft.sent && draft.prompt)) : [];
   return [...new Set([...typed, ...drafts, ...unsentEdits().map((edit) => edit.text)].filter(Boolean))];
 }
 
