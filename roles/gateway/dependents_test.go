@@ -144,6 +144,15 @@ func TestRenderReturnsOnlyWithItsDraft(t *testing.T) {
 	f.wantWork(jobs.Pending)
 }
 
+func TestUndoLeavesARenderThatWasQueuedAgain(t *testing.T) {
+	f, _, _ := withQueuedRender(t)
+	f.addFilm()
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true})
+	f.renderInFull(f.chosen[0], false)
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true, "undo": true})
+	f.wantWork(jobs.Pending)
+}
+
 func TestNobodyElseSeesOrCancelsADraftsRender(t *testing.T) {
 	f, draft, _ := withQueuedRender(t)
 	if got := f.get(bob, "/workshop/dependents?takes="+draft).want(t, 200).body; !strings.Contains(got, `"jobs":0`) {

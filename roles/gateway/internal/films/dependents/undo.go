@@ -170,8 +170,14 @@ func (s *Service) restore(c *web.Call, r request, handle func(*web.Call)) {
 	if !r.Dependents {
 		return
 	}
+	rendering := map[string]bool{} // A deleted film's drafts can be rendered again before its Undo.
+	for _, it := range s.work(c) {
+		rendering[it.draft()] = it.draft() != ""
+	}
 	for _, it := range items {
-		err = errors.Join(err, s.bringBack(c, it))
+		if !rendering[it.draft()] {
+			err = errors.Join(err, s.bringBack(c, it))
+		}
 	}
 	if err != nil {
 		s.Logger.Info("could not undo all of a delete", "user", c.User, "err", err)
