@@ -33,6 +33,9 @@ func TestAssistantRunsTheClassAndNothingElse(t *testing.T) {
 	}
 
 	post(sam, "do", `{"verb":"say","text":"Lunch"}`, 200)
+	if answer := post(sam, "do", `{"verb":"say","text":"`+strings.Repeat("я", 260)+`"}`, 400); !strings.Contains(string(answer), "Shorten it by 10 characters") {
+		t.Errorf("a message of 520 bytes: %s", answer)
+	}
 	post(sam, "form", `{"form":"job-limit","fields":{"jobs":"2"}}`, 200)
 	post(sam, "do", `{"verb":"pause","scope":"user/user001"}`, 200)
 	post(sam, "do", `{"verb":"undrain","verb":"resume","user":"user001"} {"verb":"forget"}`, 200)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
@@ -133,7 +134,11 @@ func (v *Core) say(ctx context.Context, a sayRequest) error {
 	if err := v.known(a.Users...); err != nil {
 		return err
 	}
-	return v.commit(ctx, &classroom.Say{Text: cluster.Visible(a.Text), To: a.Users})
+	text := strings.TrimSpace(cluster.Visible(a.Text))
+	if err := cluster.CheckLength("message", text, classroom.MaxText); err != nil {
+		return err
+	}
+	return v.commit(ctx, &classroom.Say{Text: text, To: a.Users})
 }
 
 func (v *Core) cancel(ctx context.Context, in cancelRequest) error {
