@@ -82,8 +82,8 @@ func (w *Workflow) positionInPrompt(n *node, prompted *workflow.Node, input stri
 	var literals []workflow.Input
 	for _, in := range prompted.Inputs {
 		isLinked := in.Link != nil || n.links[in.Name] != "" // Its widget may be out of date.
-		if j := indexOfKey(n.named, in.Name); isLinked && j >= 0 {
-			literals = append(literals, workflow.Input{Name: in.Name, Raw: w.bytes(n.named[j])})
+		if named, ok := n.byName[in.Name]; isLinked && ok {
+			literals = append(literals, workflow.Input{Name: in.Name, Raw: w.bytes(named)})
 		} else if !isLinked || in.Name == input {
 			literals = append(literals, in)
 		}

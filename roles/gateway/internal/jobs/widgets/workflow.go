@@ -34,6 +34,7 @@ type node struct {
 	links  map[string]savedfile.Scalar // link ids by input name
 	values []rawjson.Span              // widgets_values; they have keys if a node pack saves an object
 	named  []rawjson.Span              // widgets_values_named, which newer frontends add
+	byName map[string]rawjson.Span     // the first of named with each key
 }
 
 // Parse reads a workflow. It reports false if raw is not a JSON object, or is too complex.
@@ -55,10 +56,13 @@ func Parse(raw json.RawMessage) (*Workflow, bool) {
 func (w *Workflow) index(parsed *savedfile.Graph) *graph {
 	g := &graph{parsed, map[savedfile.Scalar]*node{}}
 	for i := range parsed.Nodes {
-		n := &node{Node: &parsed.Nodes[i], links: map[string]savedfile.Scalar{}}
+		n := &node{Node: &parsed.Nodes[i], links: map[string]savedfile.Scalar{}, byName: map[string]rawjson.Span{}}
 		members := w.object(rawjson.Span{Start: n.Start, End: n.End})
 		values := field(members, "widgets_values")
 		n.values, n.named = append(w.array(values), w.object(values)...), w.object(field(members, "widgets_values_named"))
+		for _, named := range slices.Backward(n.named) {
+			n.byName[named.Key] = named
+		}
 		for _, in := range n.Inputs {
 			if in.Link != "" {
 				n.links[in.Name] = in.Link
