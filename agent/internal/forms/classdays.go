@@ -3,6 +3,7 @@ package forms
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,9 +39,30 @@ func (s *session) classDays(ctx context.Context) (form, error) {
 func (s *session) readDays(in *input, start string) status.Order {
 	o := status.Order{Verb: status.VerbAddDays, N: required(in, "machines", machineCount)}
 	for _, date := range s.chosenDates(in) {
-		o.Days = append(o.Days, status.ClassHours{At: s.momentOn(in, date, start), Until: s.momentOn(in, date, "until")})
+		at := s.momentOn(in, date, start)
+		o.Days = append(o.Days, status.ClassHours{At: at, Until: s.classEnd(in, at, 0)})
 	}
 	return o
+}
+
+// These tell a class that runs past midnight from a mistyped end time, such as 5:00 for 5 pm.
+const (
+	longestEvening   = 10 * time.Hour
+	longestExtension = 6 * time.Hour
+)
+
+// classEnd reads the field "until". A time before the start is on the next day if the class is then a usual
+// length, or ends by latest.
+func (s *session) classEnd(in *input, start, latest int64) int64 {
+	until := s.momentOn(in, s.date(start), "until")
+	if until > start {
+		return until
+	}
+	nextDay := s.momentOn(in, s.date(s.zone.StartOfDay(time.UnixMilli(start), 1).UnixMilli()), "until")
+	if nextDay <= max(start+longestEvening.Milliseconds(), latest) {
+		return nextDay
+	}
+	return until
 }
 
 // suggestDays suggests Monday to Friday for the rest of the course, every day if less than a week
@@ -105,9 +127,6 @@ func (s *session) chosenDates(in *input) (dates []string) {
 	return dates
 }
 
-// longestExtension tells a class that is extended past midnight from a mistyped end time.
-const longestExtension = 6 * time.Hour
-
 // moveDay changes a class day. One that has started has no fields for its start, and one without a
 // warm-up has none for its machines.
 func (s *session) moveDay(ctx context.Context) (form, error) {
@@ -137,14 +156,13 @@ func (s *session) moveDay(ctx context.Context) (form, error) {
 			o.At = s.moment(in, "from")
 			start = o.At
 		}
-		o.Until = s.momentOn(in, s.date(start), "until")
-		if o.Until <= start {
-			nextDay := s.momentOn(in, s.date(s.zone.StartOfDay(time.UnixMilli(start), 1).UnixMilli()), "until")
-			extended := was.Started && nextDay-was.Until <= longestExtension.Milliseconds()
-			if extended || s.date(was.Until) != s.date(was.At) { // the class runs past midnight
-				o.Until = nextDay
-			}
+		var latest int64
+		if s.date(was.Until) != s.date(was.At) { // It already runs past midnight.
+			latest = math.MaxInt64
+		} else if was.Started {
+			latest = was.Until + longestExtension.Milliseconds()
 		}
+		o.Until = s.classEnd(in, start, latest)
 		return s.order(ctx, in, o)
 	}}, nil
 }

@@ -50,6 +50,9 @@ func TestClassDaysKeepTheirWallClockHours(t *testing.T) {
 	}{
 		{fields{"date": "2027-04-02", "last": "2027-04-06", "tuesday": "false"}, []string{"Apr 1 22:00-06:00", "Apr 4 23:00-07:00"}},
 		{fields{"date": "2027-10-02", "last": "2027-10-03", "saturday": "true", "sunday": "true"}, []string{"Oct 1 23:00-07:00", "Oct 2 22:00-06:00"}},
+		{fields{"date": "2027-10-01", "from": "19:00", "until": "00:00"}, []string{"Oct 1 09:00-14:00"}},
+		{fields{"date": "2027-10-01", "from": "20:00", "until": "1am"}, []string{"Oct 1 10:00-15:00"}},
+		{fields{"date": "2027-10-01", "until": "5:00"}, []string{"Sep 30 23:00-19:00"}}, // ends before it starts, so the timetable refuses it
 		{fields{"date": "2027-10-02", "until": "13:00"}, []string{"Oct 1 23:00-03:00"}}, // one day, although Saturday isn't selected
 	} {
 		s, sent := sydneyCourse("", "")

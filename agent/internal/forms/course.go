@@ -86,7 +86,7 @@ func (s *session) adviseCourse(ctx context.Context, a *rentingAdvice) error {
 		return nil
 	}
 	if in.err != nil {
-		a.Days = []string{cluster.MessageOf(typed.Sentence(in.err))}
+		a.warn("date", cluster.MessageOf(typed.Sentence(in.err)))
 		return nil
 	}
 	o.Verb, o.DryRun, o.Renting, o.At = "", true, &settings, a.plan.Costs.Budget.From
@@ -107,7 +107,11 @@ func (s *session) adviseCourse(ctx context.Context, a *rentingAdvice) error {
 	if err != nil || assumed {
 		return err
 	}
-	if budget, known := a.unit.billedBudget(a.text["budget"], a.plan.Costs.Budget); known {
+	if len(o.Days) > 0 && e.Summary == "" && len(e.Notes) > 0 { // The timetable would refuse these days.
+		a.warn("date", e.Notes[0])
+		return nil
+	}
+	if budget, unreadable := a.unit.billedBudget(a.text["budget"], a.plan.Costs.Budget); unreadable == nil {
 		e, err = estimate(budget)
 		a.Course = e.Course
 	}

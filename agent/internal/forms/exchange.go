@@ -84,14 +84,14 @@ func (e exchange) readBudget(text string, stored operations.Budget) (typed.Money
 	if _, entered := stored.Entered(); stored.IsSet() && stored.Currency == e.From && entered != e.currency() && text == e.budgetText(stored) {
 		return typed.Money{Micros: stored.Amount, Currency: e.From}, nil
 	}
-	return typed.Amount(text, typed.Currencies{Default: e.currency()})
+	return typed.Total(text, typed.Currencies{Default: e.currency()})
 }
 
-// billedBudget returns a typed budget in the billing currency, if it can be read.
-func (e exchange) billedBudget(text string, stored operations.Budget) (billed int64, known bool) {
+// billedBudget returns a typed budget in the billing currency.
+func (e exchange) billedBudget(text string, stored operations.Budget) (int64, error) {
 	amount, err := e.readBudget(text, stored)
-	if err == nil {
-		billed, err = e.billed(amount)
+	if err != nil {
+		return 0, err
 	}
-	return billed, err == nil
+	return e.billed(amount)
 }

@@ -145,3 +145,33 @@ func TestOnlyAFirstSetupOfTheCourseSuggestsATarget(t *testing.T) {
 		}
 	}
 }
+
+func TestCoursePreviewReadsOrRefusesWhatIsTyped(t *testing.T) {
+	for _, c := range []struct {
+		edits         fields
+		note, warning string
+		budget        int64
+	}{
+		{fields{"budget": "1,000"}, "budget", "", 1000},
+		{fields{"budget": "€300"}, "budget", "", 300},
+		{fields{"budget": ""}, "budget", "", 0},
+		{fields{"budget": "1.000"}, "budget", "use 1000 or 1.00", 0},
+		{fields{"budget": "$300"}, "budget", "several currencies", 0},
+		{fields{"budget": "-5"}, "budget", "-5", 0},
+		{fields{"budget": "abc"}, "budget", "abc", 0},
+		{fields{"budget": "300 AUD"}, "rate", "value of 1 EUR in AUD", 0},
+		{fields{"budget": "300", "date": "2027-02-02", "last": "2027-02-01"}, "date", "before the first day", 300},
+	} {
+		c.edits["rent"] = "true"
+		p, err := beforeRenting(t, operations.RentingSettings{}).PreviewRenting(t.Context(), Request{Form: "course", Fields: c.edits})
+		var warning string
+		for _, note := range p.Notes[c.note] {
+			if note.Warn {
+				warning += note.Text
+			}
+		}
+		if err != nil || (warning == "") != (c.warning == "") || !strings.Contains(warning, c.warning) || p.Budget["EUR"] != c.budget*micros {
+			t.Errorf("%v: a budget of %v, the warning %q, %v", c.edits, p.Budget, warning, err)
+		}
+	}
+}

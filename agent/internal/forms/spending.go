@@ -63,7 +63,7 @@ func raisedLimits(plan status.Plan, text fields, unit exchange) string {
 			raised = append(raised, fmt.Sprintf("%s from %s to %s", what, status.Money(was, unit.From), status.Money(next, unit.From)))
 		}
 	}
-	if next, known := unit.billedBudget(text["budget"], plan.Costs.Budget); known && plan.Costs.Budget.Currency == unit.From {
+	if next, err := unit.billedBudget(text["budget"], plan.Costs.Budget); err == nil && plan.Costs.Budget.Currency == unit.From {
 		compare("your budget", plan.Costs.Budget.Amount, next)
 	}
 	if price, err := unit.readPrice(text["price"], plan.Renting.MaxPrice); err == nil && text["rent"] == "true" {
@@ -143,7 +143,7 @@ func (s *session) budgetOrder(in *input, c status.Costs, unit exchange) (o statu
 // previewSpending converts the amounts that haven't been edited at the edited rate, and adds advice.
 func (s *session) previewSpending(ctx context.Context, plan status.Plan, saved, edits fields) (RentingPreview, error) {
 	in := &input{text: maps.Clone(saved), current: Values{Fields: saved}}
-	if amount, err := typed.Amount(edits["budget"], typed.Currencies{}); err == nil && saved["currency"] == saved["from"] {
+	if amount, err := typed.Total(edits["budget"], typed.Currencies{}); err == nil && saved["currency"] == saved["from"] {
 		in.text["currency"] = amount.Currency // as in "300 AUD"
 	}
 	maps.Copy(in.text, edits)
@@ -161,7 +161,11 @@ func (s *session) previewSpending(ctx context.Context, plan status.Plan, saved, 
 	}
 	p.Raises = raisedLimits(plan, in.text, unit)
 	p.questionRate()
-	if billed, known := unit.billedBudget(in.text["budget"], plan.Costs.Budget); known {
+	switch billed, err := unit.billedBudget(in.text["budget"], plan.Costs.Budget); {
+	case in.blank("budget"):
+	case err != nil:
+		p.warn("budget", cluster.MessageOf(typed.Sentence(err)))
+	default:
 		p.Budget = status.Sums{unit.From: billed}
 		if billed <= plan.Costs.Used && !in.edited("since") {
 			p.warn("budget", "You have already spent this much, so paid machines won't accept jobs.")

@@ -55,6 +55,11 @@ func Amount(text string, known Currencies) (Money, error) {
 	return amountKind.money(clean(text), known, refuseBoth)
 }
 
+// Total is Amount for a budget, which never has three decimal places, so 1,000 is a thousand.
+func Total(text string, known Currencies) (Money, error) {
+	return amountKind.money(clean(text), known, thousandsComma)
+}
+
 // Rate reads an exchange rate, such as 1,65 AUD.
 func Rate(text string, known Currencies) (Money, error) {
 	return rateKind.money(clean(text), known, decimalPoint)

@@ -65,7 +65,13 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 	})
 
 	openRenting(board)
+	const outcome, refusal = `document.querySelector("dialog[open] .outcome")`, `document.querySelector("dialog[open] [role=alert]")`
+	setField(board, "Budget", "abc")
+	board.When(outcome + `.dataset.tone === "hold" && ` + outcome + `.innerText.includes('"abc"')`)
+	board.ClickOn("dialog[open] [data-yes]", 1)
+	board.When("!" + refusal + ".hidden")
 	setField(board, "Budget", "300 AUD")
+	board.When(refusal + ".hidden")
 	setField(board, "Exchange rate", "0.6")
 	awaitNote(board, "rate", "you may mean 1.67")
 	unfoldAll(board)

@@ -37,6 +37,7 @@ type account struct {
 
 	workload   recommend.Workload
 	workloadAt int64
+	accounts   int // that were enabled then
 	dryRun     dryRunResult
 
 	containers     containers   // the deployment that the admin named
@@ -115,7 +116,7 @@ func (c *Controller) readAccount(ctx context.Context, all bool) {
 		delete(c.attempts, readScripts)
 	}
 	if all || rentsMachines(table.Renting.Settings) {
-		if all || world.Now()-a.workloadAt >= minute {
+		if all || world.Now()-a.workloadAt >= minute || a.accounts != c.enabledAccounts() {
 			c.readWorkload(ctx)
 		}
 		c.try(readStock, stockInterval, func() error { return errors.Join(c.readStock(ctx, false), c.readStock(ctx, true)) })

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
@@ -295,6 +296,10 @@ func TestEstimateFollowsTheRehearsalAndTheClassList(t *testing.T) {
 		d.wantWords(d.estimate(), "GPUs are added as needed", fmt.Sprintf("stop at %.2f EUR", enough+0.25))
 		d.setBudget(budget)
 		d.people = 50
+		d.commit(&people.Put{Name: "newcomer", Hash: "hash"})
+		d.refresh()
+		d.tick(time.Second)
+		d.wantWords(d.estimate(), "50 people")
 		d.pass(2)
 		d.wantWords(d.estimate(), "50 people", "on 3 × H100")
 		if measured > guessed/2 || d.forecastEuros() < 2*measured {

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -44,10 +45,17 @@ func (c *Controller) readWorkload(ctx context.Context) {
 	if c.Workloads == nil {
 		return
 	}
-	c.account.workloadAt = world.Now()
+	c.account.workloadAt, c.account.accounts = world.Now(), c.enabledAccounts()
 	if workload, err := c.Workloads.Workload(ctx); err == nil {
 		c.account.workload = workload
 	}
+}
+
+func (c *Controller) enabledAccounts() (n int) {
+	c.People(func(t *people.Table) {
+		n = len(slices.DeleteFunc(t.People(), func(p people.Person) bool { return p.Disabled }))
+	})
+	return n
 }
 
 // choice returns the chooser, with the last known stock and prices.

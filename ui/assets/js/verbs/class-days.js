@@ -92,14 +92,7 @@ async function estimateDialog({ form, target = "", body, hint, ...options }) {
     );
   }
 
-  box.addEventListener(
-    "input",
-    () => {
-      /** @type {HTMLElement} */ (box.querySelector("[role=alert]")).hidden = true; // it was about the previous values
-      update();
-    },
-    { capture: true },
-  );
+  box.addEventListener("input", () => update(), { capture: true });
   update();
 }
 

@@ -235,7 +235,7 @@ export class RentingForm {
           "p",
           `Renting is set to scale the container deployment ${renting.deployment}. With a price or a GPU type, it uses the settings below instead.`,
         ),
-      "date" in fields && dayFields("start", !needsDays),
+      "date" in fields && [dayFields("start", !needsDays), notesFor("date")],
       mainField(rent ? "Budget: the most you want to spend" : "Budget", "budget", { required: rent, placeholder: !rent && "None" }),
       this.#outcome,
       el(
@@ -415,11 +415,11 @@ export class RentingForm {
     const lines = [
       course && courseEstimate(course),
       course?.unrehearsed && el("div.line", button("Rehearse on it", { press: rehearse })),
-      this.#control("date") && !course && !days.length && el("span.sub", "Enter your days to see the cost and the wait."),
+      this.#control("date") && !course && !days.length && !notes.date && el("span.sub", "Enter your days to see the cost and the wait."),
       ...top.sort((a, b) => Number(!a.warn) - Number(!b.warn)).map((note) => noteLine(note, display)),
       days.length > 0 && el("span.sub", days.join(" ")),
     ];
-    this.#outcome.dataset.tone = course?.short || top.some((note) => note.warn) ? "hold" : "go";
+    this.#outcome.dataset.tone = course?.short || (notes.rate && !course) || top.some((note) => note.warn) ? "hold" : "go";
     this.#outcome.replaceChildren(...lines.filter(Boolean));
   }
 }
