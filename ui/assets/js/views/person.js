@@ -152,10 +152,10 @@ function deeds({ name, disabled, paused, look }) {
   return el("section", el("div.grid-deeds", all.map(([words, icon, press]) => button(words, { icon, press, acts: true }))));
 }
 
-/** @type {(end: number) => HTMLElement} */
 /** @type {() => HTMLElement} */
 const declined = () => el("section", el("p.quiet", "They declined to let you view their workspace."));
 
+/** @type {(end: number) => HTMLElement} */
 const priority = (end) => el("section", el("p.quiet", `Their jobs have priority until ${clock(end)}.`));
 
 function work({ jobs, paused }) {
