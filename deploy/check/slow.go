@@ -14,6 +14,7 @@ func slowBrowserTests() map[string]string {
 		"TestClassContinuesOnTheStandby":          "TestTakeoverWithoutCertaintyOrASpareAddress",
 		"TestInstructorRestartsAClassOnAFullDisk": "TestAgentStartsOnAFullDisk",
 		"TestASlowPreviewStillAppears":            "TestCanvasOnASharedDistantGPU",
+		"TestEveryButtonDoubleClicked":            "TestSomeButtonsDoubleClicked",
 		"TestUseThisFrame":                        "TestExtractedFrameIsTheRequestedOne",
 		"TestBenchTakes":                          "TestTakes",
 	}

@@ -38,8 +38,8 @@ func TestCarelessPerson(t *testing.T) {
 	}
 }
 
-// carelessText matches what was typed. It begins with its author's username.
-var carelessText = regexp.MustCompile(`user00\dtext\d+x`)
+// carelessText matches what was typed. It begins with its author's username, which a shot's title capitalises.
+var carelessText = regexp.MustCompile(`(?i)user00\dtext\d+x`)
 
 var otherUser = map[string]string{"user001": "user002", "user002": "user001"}
 
@@ -392,7 +392,7 @@ func (c *carelessClass) checkTab(tab *carelessTab) {
 
 func (c *carelessClass) wantOnlyOwn(user, place, found string) {
 	for _, text := range carelessText.FindAllString(found, -1) {
-		if !strings.HasPrefix(text, user) {
+		if !strings.HasPrefix(strings.ToLower(text), user) {
 			c.t.Fatalf("%s finds %s in %s", user, text, place)
 		}
 	}

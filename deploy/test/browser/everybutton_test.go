@@ -218,10 +218,11 @@ func doubleClickButtons(t *testing.T, minChanging int, pages ...string) {
 	t.Parallel()
 	const sampleOneIn = 50
 	a, seen := busyWorkshop(t), map[string]bool{}
-	var total, changing, clicks int
+	var crawled, total, changing, clicks int
 	for n, name := range pages {
 		t.Run(name, func(t *testing.T) {
 			found := openButtonPage(t, a, name).crawl(seen)
+			crawled++
 			total += len(found)
 			changing += len(slices.DeleteFunc(slices.Clone(found), func(f foundButton) bool { return len(f.outcome.Sent) == 0 }))
 			for i, seed := range testSeeds(t, "1-3") {
@@ -236,9 +237,14 @@ func doubleClickButtons(t *testing.T, minChanging int, pages ...string) {
 		})
 	}
 	t.Logf("%d double clicks on %d buttons: %d send a change, and the rest open a dialog, a window or a download", clicks, total, changing)
-	if changing < minChanging {
+	if crawled == len(pages) && changing < minChanging { // -run can leave pages out.
 		t.Errorf("only %d buttons send a change, want at least %d", changing, minChanging)
 	}
+}
+
+func TestEveryButtonDoubleClicked(t *testing.T) {
+	doubleClickButtons(t, 130, "film", "cut", "shared", "uploads", "files", "access", "help", "comfyui",
+		"#class", "#queue", "#people", "#plan", "#screening", "#checklist", "#templates", "#machines", "#connections", "#storage", "#activity")
 }
 
 func TestSomeButtonsDoubleClicked(t *testing.T) {

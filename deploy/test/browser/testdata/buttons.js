@@ -3,9 +3,10 @@
 globalThis.watchButtons = (root, reply) => {
   const controls = "button:not([data-repeats]), a.button, a[download], input[type=checkbox]",
     harmless = /^\/admin\/api\/playback|^\/user\d+\/api\/(userdata|settings(?!\/Workshop))/, // A player's ticket, and ComfyUI's own requests.
+    toastTime = 4000, // milliseconds; longer timers never fire, so toasts stay
     address = location.href,
     state = history.state,
-    { fetch } = window;
+    { fetch, setTimeout } = window;
   const all = (selector) => [...document.querySelectorAll(selector)];
   const frame = () => new Promise((resume) => requestAnimationFrame(() => setTimeout(resume)));
   let sent = [],
@@ -27,6 +28,7 @@ globalThis.watchButtons = (root, reply) => {
       inFlight--;
     }
   };
+  window.setTimeout = (run, delay, ...more) => (delay >= toastTime ? 0 : setTimeout(run, delay, ...more));
   window.open = (url) => opened.push(String(url).split("?")[0]);
   window.print = () => opened.push("Print");
   window.navigation.addEventListener("navigate", (event) => {
