@@ -131,6 +131,34 @@ func TestDeleteKeepsAPaidJobThatStartsMeanwhile(t *testing.T) {
 	f.wantWork(jobs.Running)
 }
 
+func TestRepeatedUndoOfAFilmSucceedsAndQueuesNothingMore(t *testing.T) {
+	f, _, _ := withQueuedRender(t)
+	f.addFilm()
+	for range 2 {
+		f.send("films/delete", map[string]any{"id": "first", "dependents": true})
+		f.wantWork()
+		for range 2 {
+			f.send("films/delete", map[string]any{"id": "first", "dependents": true, "undo": true})
+			f.wantWork(jobs.Pending)
+		}
+	}
+}
+
+func TestChainedRendersForNowAreNotCalledOvernight(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	f.newShot(f.newShot(nil))
+	f.renderCutInFull(false)
+	f.wantDependents("film=first", `"jobs":2,"paid":0,"overnight":0`)
+}
+
+func TestACancelFromTheCommandLineNamesNoSystemAccount(t *testing.T) {
+	f, _, render := withQueuedRender(t)
+	f.do(&jobs.Cancel{IDs: []jobs.ID{render.ID}, Reason: jobs.Because(jobs.WhyCancelled, "local/root")})
+	if got := f.get(ann, "/workshop/failures").want(t, 200).body; !strings.Contains(got, "cancelled by your instructor") {
+		t.Errorf("the participant is told %s", got)
+	}
+}
+
 func TestRenderReturnsOnlyWithItsDraft(t *testing.T) {
 	f, draft, _ := withQueuedRender(t)
 	f.saveCut(ann, f.readCut(ann)).want(t, 200)

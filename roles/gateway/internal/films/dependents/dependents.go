@@ -126,6 +126,8 @@ func (r *report) count(items []item) {
 		switch {
 		case it.share != nil:
 			r.Shares++
+		case it.render != nil && it.render.Join.Now:
+			r.Jobs++
 		case it.render != nil:
 			r.Overnight++
 		case it.job.APINodes:

@@ -36,8 +36,9 @@ type undoKey struct {
 }
 
 type undoEntry struct {
-	at    time.Time
-	items []item
+	at     time.Time
+	items  []item
+	undone bool // It is kept so that a repeated Undo succeeds.
 }
 
 // edit calls change with the unexpired deletes, and a function that returns the caller's key for an ID.
@@ -115,15 +116,22 @@ func (s *Service) DeleteFilm(c *web.Call) {
 // remove calls handle, and then cancels the items if the request asks for that.
 func (s *Service) remove(c *web.Call, r request, items []item, handle func(*web.Call)) {
 	handle(c)
-	if !r.Dependents || c.Response.StatusCode() != http.StatusOK {
+	if c.Response.StatusCode() != http.StatusOK {
 		return
+	}
+	if !r.Dependents {
+		items = nil
 	}
 	s.edit(c, func(deletes map[undoKey]undoEntry, key func(string) undoKey) {
 		for _, id := range r.IDs {
-			deletes[key(id)] = undoEntry{s.Now(), deletes[key(id)].items}
+			if r.Dependents {
+				deletes[key(id)] = undoEntry{at: s.Now(), items: deletes[key(id)].items}
+			} else if deletes[key(id)].undone {
+				delete(deletes, key(id))
+			}
 		}
 		for _, it := range items {
-			deletes[key(it.owner)] = undoEntry{s.Now(), append(deletes[key(it.owner)].items, it)}
+			deletes[key(it.owner)] = undoEntry{at: s.Now(), items: append(deletes[key(it.owner)].items, it)}
 		}
 	})
 	s.cancel(c, items)
@@ -194,12 +202,12 @@ func (s *Service) forget(c *web.Call, ids []string) (items []item, err error) {
 		for _, id := range ids {
 			if entry, ok := deletes[key(id)]; ok {
 				all, err = append(all, entry.items...), nil
-				delete(deletes, key(id))
+				deletes[key(id)] = undoEntry{at: entry.at, undone: true}
 			}
 		}
 		for _, it := range all {
-			if entry, ok := deletes[key(it.draft())]; ok {
-				deletes[key(it.draft())] = undoEntry{entry.at, append(entry.items, it)}
+			if entry, ok := deletes[key(it.draft())]; ok && !entry.undone {
+				deletes[key(it.draft())] = undoEntry{at: entry.at, items: append(entry.items, it)}
 			} else {
 				items = append(items, it)
 			}

@@ -34,7 +34,11 @@ func explain(f *jobs.Failure, j *jobs.Job, mayBeCharged bool) explanation {
 // describeCause keeps the speaker of a GPU machine's own words, and names the node that it blames only if the job has such a node.
 func describeCause(f *jobs.Failure, j *jobs.Job) explanation {
 	if f == nil && j.State == jobs.Cancelled {
-		return explanation{Reason: "The job was " + j.Reason.Say() + "."}
+		reason := j.Reason
+		if reason.Is(jobs.WhyCancelled) && strings.Contains(reason.Say(), "/") { // an account on a machine or the tailnet
+			reason = jobs.Because(jobs.WhyCancelled, "your instructor")
+		}
+		return explanation{Reason: "The job was " + reason.Say() + "."}
 	}
 	if f == nil {
 		return explanation{Reason: "The job failed for an unknown reason. Retry it, or ask your instructor."}
