@@ -225,7 +225,7 @@ func TestSecondReferenceJoinsTheFirst(t *testing.T) {
 		ann.JSON(t, "POST", "/workshop/film/references", map[string]any{"value": name + ".png", "name": name}, nil)
 	}
 	chooseTemplate(p, "sketch_image_to_video")
-	wait(p, ".controls:has([aria-expanded][hidden])") // A start image isn't a reference.
+	becomes(t, p, `document.querySelectorAll(".prompt-bar .file").length`, "1")
 	p.Text(withTwoReferences)
 	chooseTemplate(p, "sketch_image_to_video")
 	becomes(t, p, barFiles, "Choose an image,Choose an image (optional)")
