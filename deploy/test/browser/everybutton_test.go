@@ -18,7 +18,7 @@ import (
 //go:embed testdata/buttons.js
 var buttonsScript string
 
-// clickOutcome is what a click did.
+// clickOutcome records the effects of a click.
 type clickOutcome struct {
 	Sent, Opened, Dialogs, Messages []string
 	NewDialogs                      int
