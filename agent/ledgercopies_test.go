@@ -70,9 +70,9 @@ func (l *ledger) startServer() {
 	l.use(l.server)
 }
 
-func (l *ledger) saveStateFolder() (image string) {
+func (l *ledger) saveStateFolder(s *pairedServer) (image string) {
 	image = filepath.Join(l.t.TempDir(), "image")
-	l.must(os.CopyFS(image, os.DirFS(l.stateDir(l.server))))
+	l.must(os.CopyFS(image, os.DirFS(l.stateDir(s))))
 	return image
 }
 
@@ -99,20 +99,20 @@ func (l *ledger) useOldRelease() {
 	l.awaitSync()
 	l.kill(l.mac)
 	l.stopAsOldRelease()
-	previous, before := l.saveStateFolder(), l.manifests()
+	previous, before := l.saveStateFolder(l.server), l.manifests()
 
 	l.raiseTerm()
 	l.jumpClock()
 	l.startServer()
 	upgraded := l.workAndBackUp(l.current)
 	l.kill(l.server)
-	upgradedDisk := l.saveStateFolder()
+	upgradedDisk := l.saveStateFolder(l.server)
 
 	hidden := slices.DeleteFunc(l.manifests(), func(path string) bool { return slices.Contains(before, path) })
 	for _, path := range hidden { // 0.7 doesn't compare the backups with its log.
 		l.must(os.Rename(path, path+".hidden"))
 	}
-	l.restoreStateFolder(previous)
+	l.restoreStateFolder(l.server, previous)
 	l.jumpClock()
 	l.startServer()
 	l.current = l.workAndBackUp(l.current)
@@ -130,7 +130,7 @@ func (l *ledger) useOldRelease() {
 		l.replaceWithoutStandby()
 	default:
 		l.t.Log("the upgraded data is put back")
-		l.restoreStateFolder(upgradedDisk)
+		l.restoreStateFolder(l.server, upgradedDisk)
 		l.current, upgraded = upgraded, l.current
 		l.startServer()
 	}
@@ -149,7 +149,7 @@ func (l *ledger) runStaleCopy() {
 	original, network := l.server, l.fabric
 	l.server, l.fabric, l.base.StateDir = &pairedServer{name: original.name, id: original.id}, tailnettest.New(), l.base.StateDir+"-copy"
 	l.jumpClock()
-	l.restoreStateFolder(image)
+	l.restoreStateFolder(l.server, image)
 	l.startServer()
 	time.Sleep(30 * time.Second)
 	l.use(l.server)

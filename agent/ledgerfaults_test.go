@@ -52,8 +52,8 @@ func (l *ledger) copyStateFolder() (image string) {
 	return image
 }
 
-func (l *ledger) restoreStateFolder(image string) {
-	dir := l.stateDir(l.server)
+func (l *ledger) restoreStateFolder(s *pairedServer, image string) {
+	dir := l.stateDir(s)
 	l.must(os.RemoveAll(dir))
 	l.must(os.CopyFS(dir, os.DirFS(image)))
 	l.must(filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
@@ -103,13 +103,13 @@ func (l *ledger) goBack() {
 	}
 	image, earlier := l.copyStateFolder(), l.current
 	l.abandoned = append(l.abandoned, l.workUntilRollback())
-	l.restoreStateFolder(image)
+	l.restoreStateFolder(l.server, image)
 	l.startFromOldDisk(false)
 	if l.random.IntN(5) == 0 {
 		l.t.Log("the same snapshot is restored again")
 		l.kill(l.server)
 		l.abandoned, l.current = append(l.abandoned, l.current), earlier
-		l.restoreStateFolder(image)
+		l.restoreStateFolder(l.server, image)
 		l.startFromOldDisk(false)
 	}
 }

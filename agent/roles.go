@@ -78,7 +78,7 @@ func workshopOf(c *node.Core) *backups.Workshop {
 	if c == nil {
 		return nil
 	}
-	return &backups.Workshop{Machine: c.Machine, Log: c.Raft, Newest: c.CaughtUp, Open: c.Mirror.OpenForBackup}
+	return &backups.Workshop{Machine: c.Machine, Log: c.Raft, Newest: c.CaughtUp, CheckBackups: c.CheckBackups, Open: c.Mirror.OpenForBackup}
 }
 
 // kept is a file of the backups, for a machine that lost its own. NotFound when

@@ -493,7 +493,7 @@ var peerLaw = map[peer.Verb]whose{
 	"join": coreNodes, "recovery": coreNodes, "image": coreNodes, "export": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "lacking": coreNodes, "leaving": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes, "connection-keys": coreNodes,
 	"offload-describe": coreNodes, "offload-file": coreNodes, "offload-store-id": coreNodes, "renders": coreNodes, "renders/stop": coreNodes,
-	"hand-back": coreNodes, "start-of": coreNodes, "ends-of": coreNodes,
+	"hand-back": coreNodes, "start-of": coreNodes, "ends-of": coreNodes, "check-backups": coreNodes,
 
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,

@@ -36,6 +36,8 @@ type Workshop struct {
 	Log     *consensus.Log
 	// Newest fails unless this node's table has all that was committed before.
 	Newest func(context.Context) error
+	// CheckBackups asks the leader of several voters whether they were rolled back. It may be nil.
+	CheckBackups func(context.Context, []consensus.Position) error
 	// Open returns a file of the workshop's, from wherever it is.
 	Open func(context.Context, cluster.Ref) (blob.File, error)
 	// Announce records the current generation in a target. HasStaleCopy reports whether an old copy of this

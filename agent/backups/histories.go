@@ -100,17 +100,22 @@ func (b *Backups) isOutrankedByCopy(ctx context.Context, p *backupPlace) bool {
 	return true
 }
 
-// checkHistory compares a target's backups with this server's log. It fails if none could be read.
+// checkHistory compares a target's backups with the log. It fails if none could be read or compared.
 func (b *Backups) checkHistory(ctx context.Context, p *backupPlace) error {
 	heads, err := p.vault.List(ctx)
 	b.core.Log.CheckHistory(cluster.Generation{}, positionsOf(heads)...)
 	// A backup without a term can only be judged once the log has been compared with the others.
 	_, others := splitHistories(heads, b.histories(), b.core.Log.Lineage())
 	b.core.Log.CheckHistory(cluster.Generation{}, positionsOf(others)...)
-	if len(heads) > 0 {
-		return nil
+	if len(heads) == 0 {
+		return err
 	}
-	return err
+	if b.core.CheckBackups != nil && b.core.Log.SoleVoter() == "" {
+		if err := b.core.CheckBackups(ctx, positionsOf(heads)); err != nil {
+			return cluster.Errorf(cluster.Unavailable, "could not compare the backups with the workshop data: %v", err)
+		}
+	}
+	return nil
 }
 
 func positionsOf(heads []backup.Head) (all []consensus.Position) {

@@ -213,6 +213,7 @@ func (c *Core) serve(s *Node) {
 		}
 		return struct{}{}, c.transfer(ctx, to)
 	})
+	peer.Handle(s.Server, verbCheckBackups, peer.CoreOnly, c.answerBackupCheck)
 	peer.Handle(s.Server, verbStartOf, peer.CoreOnly, func(_ context.Context, _ peer.Who, j jobs.Job) (int64, error) { return c.Scheduler.StartOf(j), nil })
 	peer.Handle(s.Server, verbEndsOf, peer.CoreOnly, func(_ context.Context, _ peer.Who, j jobs.Job) ([]int64, error) { return c.Scheduler.EndsOf(j), nil })
 	peer.ServeProposals(s.Server, c.Raft, c.Scheduler.Admit())

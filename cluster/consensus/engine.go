@@ -107,7 +107,7 @@ func (l *Log) open() (*parts, error) {
 	}
 	p := &parts{snaps: snaps, heard: newHeard()}
 	p.store = newGuard(files, filepath.Join(l.cfg.Dir, ballastFile), l.noteFailedWrite)
-	p.trans = &transport{heard: p.heard, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	p.trans = &transport{heard: p.heard, preVoteGranted: sync.OnceFunc(l.skipTerms), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: stream{checkedStream{way, l.checkFollower}}, MaxPool: keptConns, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
 	})}
 	p.conf = raft.DefaultConfig()
@@ -216,6 +216,10 @@ func (e *engine) bootstrap() error {
 	return nil
 }
 
+func (e *engine) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(e.id), Addr: []byte(e.addr)}
+}
+
 // leadAlone makes the only voter stand for election at once: there is nobody
 // whose heartbeat could be missing.
 func (e *engine) leadAlone(within time.Duration) {
@@ -225,7 +229,7 @@ func (e *engine) leadAlone(within time.Duration) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), within)
 		defer cancel()
-		req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(e.id), Addr: []byte(e.addr)}}
+		req := &raft.TimeoutNowRequest{RPCHeader: e.header()}
 		for e.raft.State() == raft.Follower && ctx.Err() == nil {
 			var resp raft.TimeoutNowResponse
 			if e.trans.TimeoutNow(e.id, e.addr, req, &resp) == nil {

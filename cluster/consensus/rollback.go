@@ -103,7 +103,7 @@ func (l *Log) SoleVoter() (node cluster.NodeID) {
 }
 
 // lacks reports whether an entry proves that the sole voter's disk was rolled back. It writes every entry of
-// its generation, whereas several voters repair each other.
+// its generation. With several voters, another server's entry proves nothing, because it may be uncommitted.
 func (l *Log) lacks(e *engine, p Position) bool {
 	who := l.who.Load()
 	if p.Lineage != who.lineage() || len(who.Runs) == 0 {
@@ -178,6 +178,44 @@ func (l *Log) CheckHistory(led cluster.Generation, seen ...Position) {
 	}
 }
 
+// CheckBackups is CheckHistory for the leader of several voters, which holds every committed entry unless a
+// majority was rolled back. seen must be one target's backups, and the caller must have committed an entry since
+// reading them. It fails if this server no longer leads their generation.
+func (l *Log) CheckBackups(seen []Position) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.engine.Load()
+	if e == nil || e.raft.State() != raft.Leader {
+		return proposeError(raft.ErrNotLeader)
+	}
+	last, terms := e.raft.LastIndex(), termsOf(e.store, e.snaps)
+	if terms[0].Index < last {
+		return cluster.Errorf(cluster.Unavailable, "could not read the replicated log")
+	}
+	oldest := terms[len(terms)-1]
+	kept, lost := []Position{{Term: oldest.Term}}, []Position(nil) // The log doesn't show where that term began.
+	for _, p := range seen {
+		switch {
+		case p.Lineage != l.Lineage():
+		case terms.Contains(p.Index, p.Term):
+			kept = append(kept, p)
+		case p.Index > terms[0].Index, p.Term >= oldest.Term, p.Term > 0 && p.Index >= oldest.Index:
+			lost = append(lost, p)
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	runs := runsSinceRollback(e.runsOf(terms), kept, lost)
+	if err := l.saveRunStart(e, runs[0]); err != nil {
+		l.log.Warn("could not save the workshop data's fingerprints", "err", err)
+	}
+	l.branch(e, runs, cluster.Generation{})
+	return errBranching
+}
+
+var errBranching = cluster.Errorf(cluster.NoLeader, "this server is starting a new generation of the workshop data; try again in a moment")
+
 // runsSinceRollback returns the runs that started after the rollback. A run that wrote any of the other copy's
 // entries came before it. Among the rest, start times decide, unless the clock was clearly wrong.
 func runsSinceRollback(runs cluster.Runs, kept, lost []Position) cluster.Runs {
@@ -201,7 +239,7 @@ func runsSinceRollback(runs cluster.Runs, kept, lost []Position) cluster.Runs {
 // elsewhere still label with the old generation. The second starts the generation that this server leads.
 // Both take the lowest possible numbers, so that a takeover still wins. The lock is held.
 func (l *Log) branch(e *engine, runs cluster.Runs, after cluster.Generation) {
-	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is starting a new generation of the workshop data; try again in a moment")); err != nil {
+	if err := l.stopEngine(errBranching); err != nil {
 		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 	who := *l.who.Load()

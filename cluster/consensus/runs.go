@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -51,6 +52,32 @@ func (l *Log) beginRun(p *parts) (cluster.Run, error) {
 	return run, l.keep(who)
 }
 
+// skipTerms does for several voters what beginRun does for one. It is called when this server is about to win a
+// pre-vote, because raising the term at start-up would depose a working leader. Raft can't set its term, so
+// this server sends itself a vote request with a higher one, and then starts the election.
+func (l *Log) skipTerms() {
+	e := l.engine.Load()
+	if e == nil || !e.raft.LastContact().IsZero() { // It has followed or voted since it started.
+		return
+	}
+	vote := &raft.RequestVoteRequest{RPCHeader: e.header(), Term: e.raft.CurrentTerm() + 1 + rand.Uint64N(maxTermJump), LastLogTerm: math.MaxUint64}
+	if e.trans.RequestVote(e.id, e.addr, vote, &raft.RequestVoteResponse{}) == nil {
+		_ = e.trans.TimeoutNow(e.id, e.addr, &raft.TimeoutNowRequest{RPCHeader: e.header()}, &raft.TimeoutNowResponse{}) // Raft's own timeout follows.
+	}
+}
+
+// runsOf treats each term as a run, because several voters share no record of their starts.
+func (e *engine) runsOf(terms cluster.Terms) (runs cluster.Runs) {
+	var before uint64
+	for _, last := range slices.Backward(terms) {
+		var first raft.Log
+		_ = e.store.GetLog(before+1, &first) // A compacted entry counts as very old.
+		runs = append(runs, cluster.Run{Index: before, FirstTerm: last.Term, LastTerm: last.Term, Started: max(0, first.AppendedAt.UnixMilli())})
+		before = last.Index
+	}
+	return runs
+}
+
 // lastEntry returns the latest entry in the log or in a snapshot.
 func lastEntry(store raft.LogStore, snaps raft.SnapshotStore) (index, term uint64, _ error) {
 	snapshots, err := snaps.List()
@@ -88,9 +115,11 @@ func (l *Log) saveRunStart(e *engine, run cluster.Run) error {
 	if err := replay(context.Background(), l.logDir(), logPrefix{e.store, run.Index}, m, newHclog(l.log)); err != nil {
 		return err
 	}
-	_, term, err := lastEntry(logPrefix{e.store, run.Index}, e.snaps)
+	index, term, err := lastEntry(logPrefix{e.store, run.Index}, e.snaps)
 	if err != nil {
 		return err
+	} else if index > run.Index {
+		return fmt.Errorf("a snapshot has replaced entry %d", run.Index)
 	}
 	raw, err := json.Marshal(l.withInherited(cluster.Fork{Term: term}, m, run.Index))
 	if err != nil {

@@ -43,7 +43,8 @@ func (s checkedStream) Dial(addr string, timeout time.Duration) (net.Conn, error
 // disk, and raft itself tells nobody.
 type transport struct {
 	*raft.NetworkTransport
-	heard *heard
+	heard          *heard
+	preVoteGranted func() // called before Raft hears of it
 }
 
 // AppendEntries sends entries, or a heartbeat, and notes what was confirmed.
@@ -59,7 +60,11 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 
 // RequestPreVote asks whether a vote would be given.
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return freshly(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	err := freshly(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	if err == nil && resp.Granted {
+		t.preVoteGranted()
+	}
+	return err
 }
 
 // RequestVote asks for a vote.

@@ -65,7 +65,7 @@ func TestVoteOfAServerThatWasRestarted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	us := &transport{NetworkTransport: raft.NewNetworkTransport(stream{overTCP{ln}}, keptConns, 5*time.Second, io.Discard), heard: newHeard()}
+	us := &transport{NetworkTransport: raft.NewNetworkTransport(stream{overTCP{ln}}, keptConns, 5*time.Second, io.Discard), heard: newHeard(), preVoteGranted: func() {}}
 	t.Cleanup(func() { _ = us.Close() })
 	before := startVoter(t, "127.0.0.1:0", keptConns)
 	addr := before.trans.LocalAddr()

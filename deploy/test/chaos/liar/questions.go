@@ -77,7 +77,7 @@ func rows() map[string]row {
 		"handouts/list": nothing, "gpu/release": nothing, "operator/needed": nothing, "doctor": nothing,
 		"connection-keys": func(*Liar) map[string]any { return map[string]any{"the servers' keys": []byte{}} },
 		"hand-back":       nothing,
-		"leaving":         nothing, "start-of": nothing, "ends-of": nothing, "storage": nothing, "lacking": nothing, "recovery": nothing, "offload-describe": nothing, "offload-store-id": nothing,
+		"leaving":         nothing, "start-of": nothing, "ends-of": nothing, "check-backups": nothing, "storage": nothing, "lacking": nothing, "recovery": nothing, "offload-describe": nothing, "offload-store-id": nothing,
 		"offload-file":        func(l *Liar) map[string]any { return map[string]any{"somebody's file": l.Blob} },
 		"rehearsal/templates": nothing, "rehearsal/queue": nothing, "rehearsal/look": nothing, "rehearsal/too-new": nothing, "preview/installed": nothing,
 		"rehearsal/default-models": nothing, "rehearsal/two-stage-template": nothing,
