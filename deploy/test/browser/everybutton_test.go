@@ -195,7 +195,9 @@ func openButtonPage(t *testing.T, a *e2e.Agent, name string) *buttonPage {
 	case name == "access":
 		options.URL = a.URL + "/user001/workshop/"
 	case name == "comfyui":
-		options.URL, b.root, b.ready = a.URL+"/user001/", "#workshop", `document.querySelector(".destination:not([hidden])") && !app.extensionManager.spinner`
+		options.URL, b.root = a.URL+"/user001/", "#workshop"
+		// The panel reads the waiting jobs a moment after everything else.
+		b.ready = `document.querySelector(".destination:not([hidden])") && !app.extensionManager.spinner && document.querySelector("#workshop").textContent.includes("more waiting")`
 	case name[0] == '#':
 		options.URL, options.User, options.Password = a.URL+"/admin/", "admin", "secret-admin"
 		b.reply, b.ready = []byte("{}"), `document.querySelector("#live .pill") && !document.querySelector("main > .nothing, [aria-busy=true]")`
