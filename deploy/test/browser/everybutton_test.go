@@ -61,6 +61,12 @@ func (b *buttonPage) watch() {
 
 func (b *buttonPage) settle() { b.tab.WaitIdle("buttons.isIdle()") }
 
+// finish also waits for what follows a reply. The browser's own record lacks the requests that the page answers itself.
+func (b *buttonPage) finish() {
+	b.tab.WaitQuiet()
+	b.tab.WaitIdle("buttons.isIdle(20)")
+}
+
 func (b *buttonPage) names() []string { return readJSON[[]string](b.t, b.tab, "buttons.names()") }
 
 // reset shows the page as it first was. It reloads only if closing the dialogs isn't enough.
@@ -124,7 +130,7 @@ func (b *buttonPage) crawl(seen map[string]bool) (found []foundButton) {
 		outcome, ok := b.try(path, oneClick, b.settle)
 		if !ok {
 			b.needsLoad = true
-			outcome, ok = b.try(path, oneClick, b.tab.WaitQuiet)
+			outcome, ok = b.try(path, oneClick, b.finish)
 		}
 		if !ok {
 			b.t.Logf("%q is covered, or only appeared briefly", path)
@@ -150,7 +156,7 @@ func (f foundButton) check(style clickStyle) {
 	var outcomes []clickOutcome
 	for _, style := range []clickStyle{oneClick, style} {
 		b.needsLoad = true
-		outcome, ok := b.try(f.path, style, b.tab.WaitQuiet)
+		outcome, ok := b.try(f.path, style, b.finish)
 		if !ok {
 			b.t.Errorf("%q can no longer be clicked", f.path)
 			return

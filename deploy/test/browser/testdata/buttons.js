@@ -13,6 +13,7 @@ globalThis.watchButtons = (root, reply) => {
     opened = [],
     dialogs = [],
     inFlight = 0,
+    requests = 0,
     link = Promise.withResolvers();
   link.resolve();
 
@@ -21,6 +22,7 @@ globalThis.watchButtons = (root, reply) => {
       isChange = (options?.method ?? "GET") !== "GET" && !harmless.test(pathname);
     if (isChange) sent.push(`${options.method} ${pathname}`);
     inFlight++;
+    requests++;
     try {
       await link.promise;
       return isChange ? Response.json(reply) : await fetch(url, options);
@@ -49,6 +51,7 @@ globalThis.watchButtons = (root, reply) => {
   /** Buttons of one kind have the same name, so each is tried only once. */
   function nameOf(control) {
     const label = control.matches("input") ? `checkbox ${textOf(control.closest("label") ?? control)}` : textOf(control);
+    if (control.matches("[data-official]")) return "an official template";
     if (control.matches("[data-yes]")) return `${titleOf(control.closest("dialog"))}: ${label}`;
     if (root !== "body") return `${control.closest("li") ? "panel's inbox" : "panel's bar"}: ${label}`;
     const place = control.closest("[role=menu], dialog, #panel, #inbox, #toasts, main");
@@ -99,11 +102,11 @@ globalThis.watchButtons = (root, reply) => {
 
     release: () => link.resolve(),
 
-    /** Reports whether a frame has passed without a request. */
-    async isIdle() {
-      const before = inFlight;
-      await frame();
-      return !before && !inFlight;
+    /** Reports whether some frames have passed without a request. */
+    async isIdle(frames = 1) {
+      const before = inFlight ? -1 : requests;
+      while (frames--) await frame();
+      return before === requests;
     },
 
     outcome: () => ({
