@@ -29,7 +29,9 @@ type Proof struct {
 	Began    int64    `cbor:"2,keyasint"` // its rehearsal
 	Result   Result   `cbor:"3,keyasint"` // Passed, Failed or Skipped
 	Setup    RunSetup `cbor:"4,keyasint"`
-	Flat     bool     `cbor:"5,keyasint,omitempty"` // see Run
+	// Flat and OutOfMemory are those of its Run.
+	Flat        bool `cbor:"5,keyasint,omitempty"`
+	OutOfMemory bool `cbor:"6,keyasint,omitempty"`
 }
 
 // RunSetup is what a template was rehearsed with. A field is empty if it is unknown or doesn't apply.
@@ -81,6 +83,9 @@ type Run struct {
 	DraftMillis  int64  `cbor:"15,keyasint,omitempty" json:"draft_millis,omitempty"`
 	FullMillis   int64  `cbor:"16,keyasint,omitempty" json:"full_millis,omitempty"`
 	DraftFailure string `cbor:"17,keyasint,omitempty" json:"-"` // why either job didn't finish
+
+	// OutOfMemory is set if the run failed because the GPU had too little memory. Since level 19.
+	OutOfMemory bool `cbor:"18,keyasint,omitempty" json:"-"`
 }
 
 // Result of a run; "" while there is none.

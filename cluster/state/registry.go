@@ -40,7 +40,8 @@ import (
 //	16 one deployment for each container; when the renting settings changed; forks and recovered work; flat rehearsal results
 //	17 one job's takes are numbered by Save node; a rehearsal's draft; a full render can wait for the shot that it continues; overriding a low balance; a rental check's retries; machines for paid services; rewinding table time; a stopped machine keeps its pause
 //	18 a finished job says whether its result came from the cache; overriding a low balance for a night; a full render can be a version of its draft; who removed a share or a comment
-const baseLevel = 18
+//	19 a rehearsal records that a template ran out of memory
+const baseLevel = 19
 
 // ConditionalWritesLevel is the level from which every server checks files.PutDoc's IfRevision.
 const ConditionalWritesLevel = 15
@@ -223,7 +224,7 @@ func rows() []command {
 		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the model download settings")),
 
 		row[operations.SetSoftware](7, planOperations, Core, below(PackBuildsLevel, withoutPackBuilds), audited(noteSoftware, operations.Deeds()...)),
-		row[operations.SetRehearsal](7, planOperations, Core, below(14, withoutProofs), below(operations.SecondTakeLevel, withoutSecondTakes), below(16, withoutFlatResults), below(17, withoutRehearsalDrafts), audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "started a rehearsal", "stopped the rehearsal")),
+		row[operations.SetRehearsal](7, planOperations, Core, below(14, withoutProofs), below(operations.SecondTakeLevel, withoutSecondTakes), below(16, withoutFlatResults), below(17, withoutRehearsalDrafts), below(19, withoutOutOfMemory), audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "started a rehearsal", "stopped the rehearsal")),
 		row[operations.SetTimetable](7, planOperations, Core, below(plannedForLevel, withoutPlannedFor), audited(func(*Machine, *operations.SetTimetable) note { return note{} }, "changed the timetable")),
 		row[operations.SetBudget](7, planOperations, Instructor, below(RentalDetailsLevel, withoutEnteredAmount), audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
 		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),

@@ -52,3 +52,16 @@ func withoutRehearsalDrafts(c *operations.SetRehearsal) cluster.Command {
 	}
 	return &older
 }
+
+// withoutOutOfMemory removes the fields that servers below level 19 would not store.
+func withoutOutOfMemory(c *operations.SetRehearsal) cluster.Command {
+	older := *c
+	older.Runs, older.Proofs = slices.Clone(c.Runs), slices.Clone(c.Proofs)
+	for i := range older.Runs {
+		older.Runs[i].OutOfMemory = false
+	}
+	for i := range older.Proofs {
+		older.Proofs[i].OutOfMemory = false
+	}
+	return &older
+}

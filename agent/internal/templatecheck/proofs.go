@@ -29,7 +29,7 @@ func Proofs(t operations.Table) (out []operations.Proof) {
 
 func proofOf(t operations.Table, run operations.Run) (p operations.Proof, counts bool) {
 	r := t.Rehearsal
-	p = operations.Proof{Template: run.Template, Began: r.Began, Result: run.Result, Flat: run.Flat, Setup: operations.RunSetup{
+	p = operations.Proof{Template: run.Template, Began: r.Began, Result: run.Result, Flat: run.Flat, OutOfMemory: run.OutOfMemory, Setup: operations.RunSetup{
 		Version: run.Version, Device: gpuModel(run.Device), Type: t.Renting.TypeOf(path.Dir(string(run.Worker))), Release: r.Trial,
 	}}
 	if run.Result == operations.Refused {

@@ -263,6 +263,7 @@ func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c
 		return d.Stage(ctx, verbLook, *run, run)
 	case j.State == jobs.Failed && j.Failure != nil:
 		run.Result, run.Said = operations.Failed, strings.TrimPrefix(j.Failure.NodeType+": "+j.Failure.Message.Say(), ": ")
+		run.OutOfMemory = j.Failure.OutOfMemory()
 	case j.State.Ended() || !queued && run.Job.Prompt != "":
 		run.Result = operations.Stopped
 	case world.Now()-max(d.began, m.Seen) > away:
