@@ -1797,6 +1797,10 @@ declare namespace API {
     measured: boolean;
     short: boolean;
     unrehearsed: boolean;
+    balance?: Record<string, number>;
+    payment?: string;
+    balance_low?: boolean;
+    paid_jobs?: string;
   };
   type CourseParticipant = {
     user: string;

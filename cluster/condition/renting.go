@@ -160,9 +160,9 @@ var (
 	})
 	LessMemoryThanRehearsed = declare(Kind{
 		Code: "less-memory-than-rehearsed", Level: status.Warn,
-		Title:   "Less GPU memory than you rehearsed with",
+		Title:   "Your class's GPU may be too small",
 		Summary: "The GPU for your class may run out of memory: {value}.",
-		Advice:  "Rehearse again on this GPU, or open Budget and GPUs to allow the larger one, or to retry it after a failure.",
+		Advice:  "Open Budget and GPUs to allow a larger GPU, or to retry it after a failure. Then rehearse again.",
 		Button:  editRenting,
 	})
 	RentalOverPrice = declare(Kind{

@@ -227,6 +227,15 @@ type CourseEstimate struct {
 	Short bool `json:"short"`
 	// Unrehearsed is set if it only pays for a slower type, on which no template has passed.
 	Unrehearsed bool `json:"unrehearsed"`
+
+	// Balance is the Verda balance with which the whole budget can be spent, and Payment says how much of it is
+	// missing. Both are empty if the balance can't be read.
+	Balance Sums   `json:"balance,omitempty"`
+	Payment string `json:"payment,omitempty"`
+	// BalanceLow is set if the current balance doesn't even cover the expected cost and the reserve.
+	BalanceLow bool `json:"balance_low,omitempty"`
+	// PaidJobs says what jobs that only call a paid service add, if they would run on the GPUs.
+	PaidJobs string `json:"paid_jobs,omitempty"`
 }
 
 // CostLine is a machine, a person or a day.

@@ -53,7 +53,7 @@ func (c Choice) preferred() (out []status.Offer) {
 }
 
 // Order returns the types that the settings allow, whatever their stock: the admin's own and, if she has
-// approved a price, the rehearsed ones and then any others that fit.
+// approved a price, the rehearsed ones and then any others that fit. Those that have proved too small come last.
 func (c Choice) Order() []status.Offer {
 	order := c.preferred()
 	if !c.hasPrice() {
@@ -67,7 +67,7 @@ func (c Choice) Order() []status.Offer {
 			order = append(order, o)
 		}
 	}
-	return slices.DeleteFunc(order, c.OverPrice)
+	return moveLast(slices.DeleteFunc(order, c.OverPrice), func(o status.Offer) bool { return c.isLastResort(o.Type) })
 }
 
 // Expected returns the type that a class would get, at its price there. If all are sold out, it returns
@@ -128,6 +128,7 @@ func (c Choice) SuggestedPrice() (hourly int64) {
 		c.Workload.participants = max(c.Workload.participants, assumedParticipants)
 	}
 	singles := slices.DeleteFunc(c.Workload.Rank(c.Offers, c.Settings.Spot, 0), func(o status.Offer) bool { return o.GPUs > 1 })
+	singles = moveLast(singles, func(o status.Offer) bool { return c.isLastResort(o.Type) })
 	rehearsed := c.rehearsed()
 	for _, o := range slices.Concat(c.preferred(), rehearsed[:min(1, len(rehearsed))], singles[:min(1, len(singles))]) {
 		hourly = max(hourly, c.price(o).Hour)

@@ -18,6 +18,8 @@ const (
 	assumedParticipants = 20
 	assumedVideo        = 90 * time.Second
 	assumedImage        = 15 * time.Second
+	assumedPaidVideo    = 2 * time.Minute // at the provider, whatever the GPU
+	assumedPaidImage    = 30 * time.Second
 	assumedLoad         = 40 * time.Second // from disk
 	assumedSwitch       = 10 * time.Second // from RAM
 	thinkTime           = 5 * time.Minute  // between a result and that person's next job
@@ -45,13 +47,36 @@ func (w Workload) Sizing(o status.Offer) Sizing {
 	if o.Type == "" {
 		s.gpu = specOf("H100")
 	}
-	if len(mix) == 0 {
+	if len(mix)+len(w.paid) == 0 {
 		mix = []template{{makes: templates.MakesVideo}, {makes: templates.MakesImage}}
 	}
 	for _, t := range mix {
 		s.add(t, len(mix))
 	}
+	if len(w.paid) > 0 {
+		total := s.jobTime * time.Duration(len(mix))
+		for _, wait := range w.paid {
+			total += wait
+		}
+		s.jobTime = total / time.Duration(len(mix)+len(w.paid))
+	}
 	return s
+}
+
+func assumedPaidTime(makes string) time.Duration {
+	if makes == templates.MakesImage || makes == templates.MakesAudio {
+		return assumedPaidImage
+	}
+	return assumedPaidVideo
+}
+
+// HasPaidJobs reports whether jobs that only call a paid service would hold GPUs.
+func (w Workload) HasPaidJobs() bool { return len(w.paid) > 0 }
+
+// WithoutPaidJobs assumes that there is a machine for paid services.
+func (w Workload) WithoutPaidJobs() Workload {
+	w.paid = nil
+	return w
 }
 
 // add counts one of n equally popular templates.

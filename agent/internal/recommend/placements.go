@@ -33,6 +33,7 @@ func (c Choice) Placements(only string, forClass bool) []history.Offer {
 		}
 		all = append(all, c.chosenFirst(fallbacks)...)
 	}
+	all = moveLast(all, func(p history.Offer) bool { return c.isLastResort(p.Type) })
 	return c.History.Rank(slices.DeleteFunc(all, func(p history.Offer) bool { return c.hasPrice() && p.Price.Hour > c.Settings.MaxPrice.Hour }))
 }
 
@@ -61,15 +62,9 @@ func (c Choice) inMarket(only string) (usual, fallbacks []history.Offer) {
 // chosenFirst puts the types that the admin listed or rehearsed before the others, whether spot or on demand.
 func (c Choice) chosenFirst(all []history.Offer) []history.Offer {
 	chosen := c.chosen()
-	var first, rest []history.Offer
-	for _, p := range all {
-		if slices.ContainsFunc(chosen, func(o status.Offer) bool { return o.Type == p.Type }) {
-			first = append(first, p)
-		} else {
-			rest = append(rest, p)
-		}
-	}
-	return append(first, rest...)
+	return moveLast(all, func(p history.Offer) bool {
+		return !slices.ContainsFunc(chosen, func(o status.Offer) bool { return o.Type == p.Type })
+	})
 }
 
 func (c Choice) chosen() []status.Offer { return append(c.preferred(), c.rehearsed()...) }
@@ -106,6 +101,7 @@ func (c Choice) Next() (_ history.Offer, found bool) {
 }
 
 // Cheaper returns those of some placements that cost less than the first and are as reliable, fastest first.
+// Types that have proved too small come last.
 func (c Choice) Cheaper(all []history.Offer) (cheaper []history.Offer) {
 	jobTime := map[string]time.Duration{}
 	for _, p := range all {
@@ -117,7 +113,7 @@ func (c Choice) Cheaper(all []history.Offer) (cheaper []history.Offer) {
 	slices.SortStableFunc(cheaper, func(a, b history.Offer) int {
 		return cmp.Or(cmp.Compare(jobTime[a.Type], jobTime[b.Type]), ByPrice(a, b))
 	})
-	return cheaper
+	return moveLast(cheaper, func(p history.Offer) bool { return c.isLastResort(p.Type) })
 }
 
 // Offer returns the type with a name, or the zero value.

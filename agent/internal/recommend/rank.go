@@ -31,7 +31,7 @@ func (w Workload) Rank(offers []status.Offer, spot bool, machines int64) []statu
 		if price.Hour <= 0 || !w.fits(o) {
 			continue
 		}
-		s := w.Sizing(o)
+		s := w.WithoutPaidJobs().Sizing(o) // The type must not change with a guess of their times.
 		scores[o.Type] = float64(price.Hour) * s.costFactor(machines)
 		if s.gpu.known() || s.measured > 0 {
 			known = append(known, o)

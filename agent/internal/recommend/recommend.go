@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -39,8 +40,9 @@ func warning(format string, args ...any) Note {
 // assumes a typical class.
 type Workload struct {
 	templates    []template
-	participants int   // 0 if nobody has been added yet
-	planned      int64 // see plannedMachines
+	paid         []time.Duration // how long each template that only calls a paid service would hold a GPU
+	participants int             // 0 if nobody has been added yet
+	planned      int64           // see plannedMachines
 	// Display converts the amounts in advice.
 	Display  operations.DisplayRate
 	hardware *sync.Map // see hardwareOf
@@ -63,6 +65,7 @@ type template struct {
 	needsVolume  bool                // one of its models has no other source
 	timings      []operations.Timing // of its current version, oldest first
 	passed       map[string]int64    // see passedOn
+	outOfMemory  map[string]bool     // see memoryResults
 }
 
 var (
@@ -76,7 +79,10 @@ func NewWorkload(v status.View, models []status.Model, ops operations.Table) Wor
 	w, inCourse := Workload{participants: countParticipants(v.People), planned: plannedMachines(ops, v.Now), Display: ops.Ledger.Display}, map[string]bool{}
 	w.hardware = &sync.Map{}
 	for _, listed := range v.Templates {
-		if !listed.InCourse() || listed.PaidOnly { // A paid service needs no GPU, and is never rehearsed.
+		if listed.InCourse() && listed.PaidOnly && len(v.PaidWorkers) == 0 {
+			w.paid = append(w.paid, assumedPaidTime(listed.Makes))
+		}
+		if !listed.InCourse() || listed.PaidOnly { // A paid service needs no models, and is never rehearsed.
 			continue
 		}
 		t := newTemplate(listed, models, ops)
@@ -98,7 +104,7 @@ func NewWorkload(v status.View, models []status.Model, ops operations.Table) Wor
 }
 
 func newTemplate(listed status.Template, models []status.Model, ops operations.Table) template {
-	t := template{title: cmp.Or(listed.Title, listed.Name), makes: listed.Makes, passed: passedOn(listed.Name, ops)}
+	t := template{title: cmp.Or(listed.Title, listed.Name), makes: listed.Makes, passed: passedOn(listed.Name, ops), outOfMemory: memoryResults(listed, ops)}
 	for _, m := range models {
 		if slices.Contains(m.Templates, listed.Name) {
 			t.size += sizeOf(m)

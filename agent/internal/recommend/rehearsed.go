@@ -59,8 +59,12 @@ func (c Choice) Rehearsed(name string) bool {
 	return slices.ContainsFunc(c.rehearsed(), func(o status.Offer) bool { return o.Type == name })
 }
 
-// LessMemory describes a type if a template has only passed on types with more GPU memory, or returns "".
+// LessMemory describes a type if it has proved too small, or if a template has only passed on types with
+// more GPU memory. Otherwise it returns "".
 func (c Choice) LessMemory(name string) string {
+	if failure := c.OutOfMemory(name); failure != "" {
+		return failure
+	}
 	byMemory := func(a, b status.Offer) int { return cmp.Compare(gpuMemory(a), gpuMemory(b)) }
 	chosen := c.Offer(name)
 	for _, t := range c.Workload.templates {
@@ -79,7 +83,7 @@ func (c Choice) LessMemory(name string) string {
 // nextNotes says what a class would get, and how that relates to the rehearsal.
 func (c Choice) nextNotes(next history.Offer) []Note {
 	notes := []Note{note("A class would get %s now.", label(c.Offer(next.Type)))}
-	rehearsed := c.Rehearsed(next.Type)
+	rehearsed := c.Rehearsed(next.Type) && c.OutOfMemory(next.Type) == ""
 	if next.WithoutVolume {
 		notes[0] = warning("A class would get %s in %s now, without the shared volume.", label(c.Offer(next.Type)), next.Location)
 	}
@@ -102,7 +106,7 @@ func (c Choice) nextNotes(next history.Offer) []Note {
 		notes = append(notes, warning("%s.", less))
 	}
 	for _, o := range c.Workload.Rank(c.Offers, c.Settings.Spot, c.Settings.MaxMachines) {
-		if home, _ := c.InStock(o, c.Settings.Spot); rehearsed && len(home) > 0 && 100*home[0].Price.Hour < muchCheaper*next.Price.Hour {
+		if home, _ := c.InStock(o, c.Settings.Spot); rehearsed && !c.isLastResort(o.Type) && len(home) > 0 && 100*home[0].Price.Hour < muchCheaper*next.Price.Hour {
 			cheaper := note("%s is in stock and much cheaper, but may be slower. To use it, choose it as your GPU type and rehearse again.", label(o))
 			cheaper.Cost = home[0].Price
 			return append(notes, cheaper)

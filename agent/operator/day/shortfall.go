@@ -17,14 +17,6 @@ import (
 
 const nightIsShort = "overnight renders may not start or finish"
 
-// SpareBudget returns how much of the budget extra machines at a price may spend, which is negative if
-// the budget is too small. Unlike Outlook, it ignores the Verda balance.
-func (d *Money) SpareBudget(machine jobs.Price) int64 {
-	o := d.Outlook()
-	o.ExtraPrice = machine
-	return o.Planned(spending.Extra).Forecast().Left
-}
-
 // budgetShortfall warns if the budget will run out before the last class ends, slow the classes or shorten the night.
 func (d *Money) budgetShortfall() []status.Problem {
 	o := d.Outlook()

@@ -141,7 +141,7 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	board.WaitText("1 class day on")
 	wait(board, settledForm+" .course-estimate")
 	look(t, board, "timetable-estimate")
-	estimated := board.Text(`document.querySelector("dialog .course-estimate").textContent`)
+	estimated := board.Text(`document.querySelector("dialog .course-estimate p").textContent`)
 	confirm(t, board)
 	board.WaitText("Up to 8.5 hours of machine time to come")
 	board.WaitText(estimated)

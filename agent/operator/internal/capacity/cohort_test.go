@@ -1,6 +1,7 @@
 package capacity_test
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -45,6 +46,30 @@ type cohort struct {
 	trialLogin   bool    // only one person exists when she turns on renting
 	soldOutDay   int     // on which the rehearsed GPU model is sold out, or -1
 	types        map[string]gpuType
+
+	paysAsked           bool    // her Verda balance is what Plan the course asked for
+	slowJoin            bool    // machines need 16 minutes to join
+	videoNeeds80GB      bool    // although its files fit smaller GPUs
+	ownGPU              bool    // is online, but lacks the class's nodes
+	paidShare, paidWait float64 // of the clicks, and in seconds
+}
+
+// newUntidyCohort adds what real courses bring.
+func newUntidyCohort(seed uint64) cohort {
+	c, r := newCohort(seed), rand.New(rand.NewPCG(seed, 10))
+	c.paysAsked, c.slowJoin, c.videoNeeds80GB, c.ownGPU = true, r.IntN(4) == 0, r.IntN(4) == 0, r.IntN(6) == 0
+	if r.IntN(4) == 0 {
+		c.paidShare, c.paidWait = 0.15+0.3*r.Float64(), 60+240*r.Float64()
+	}
+	return c
+}
+
+func (c cohort) conditions() string {
+	return fmt.Sprintf("talks=%t slow=%t 80GB=%t own=%t paid=%.2fx%.0fs", c.lectures, c.slowJoin, c.videoNeeds80GB, c.ownGPU, c.paidShare, c.paidWait)
+}
+
+func (c cohort) runsOutOfMemory(t gpuType, model string) bool {
+	return c.videoNeeds80GB && model == "video" && slices.Contains([]string{"1A6000.10V", "1RTX6000ADA.10V", "1L40S.20V", "1A100.40S.22V"}, t.name)
 }
 
 func newCohort(seed uint64) cohort {
@@ -97,6 +122,10 @@ func (c cohort) videoGB() float64 {
 func (c cohort) seconds(t gpuType, onH100 float64, model, loaded string) float64 {
 	run, usable := onH100/t.speed, 0.7*float64(t.ram)
 	switch {
+	case model == "paid":
+		return onH100
+	case c.runsOutOfMemory(t, model):
+		return 30
 	case loaded == "":
 		return run + 90
 	case model == "video" && c.videoGB() > usable, model != loaded && c.videoGB()+16 > usable:
@@ -114,6 +143,7 @@ func (c cohort) working(sinceStart time.Duration) bool {
 // needed is the number of H100s that the people who come would keep busy for 85% of the time.
 func (c cohort) needed() float64 {
 	take := (c.videoShare*c.video*c.inClass + (1-c.videoShare)*c.image + 4) * float64(1+c.variations) / 2
+	take += c.paidShare * (c.paidWait - take)
 	return math.Ceil(float64(slices.Max(c.present)) * take / (take + c.think) / 0.85)
 }
 
@@ -133,6 +163,9 @@ type student struct {
 
 // click returns the model and the H100 seconds of each job.
 func (c cohort) click(r *rand.Rand) (model string, run float64, n int) {
+	if c.paidShare > 0 && r.Float64() < c.paidShare {
+		return "paid", c.paidWait * (0.7 + 0.6*r.Float64()), 1
+	}
 	model, run = "image", c.image
 	if r.Float64() < c.videoShare {
 		model, run = "video", c.video*c.inClass
@@ -178,7 +211,10 @@ func (c cohort) playFixed(t gpuType, n int, budget float64) (takes int, bill flo
 			for range count {
 				g := slices.Index(free, slices.Min(free))
 				free[g] = max(free[g], next[i]) + c.seconds(t, run, model, loaded[g]) + 2.5
-				if loaded[g], done = model, max(done, free[g]); free[g] < end {
+				if model != "paid" {
+					loaded[g] = model
+				}
+				if done = max(done, free[g]); free[g] < end && !c.runsOutOfMemory(t, model) {
 					takes++
 				}
 			}
@@ -191,13 +227,18 @@ func (c cohort) playFixed(t gpuType, n int, budget float64) (takes int, bill flo
 }
 
 // hindsight is the cheapest fixed choice within 5% of the most takes, among types up to an H200's price.
+// It only gives up video if no type that can render it lasts.
 func (c cohort) hindsight(budget float64) (name string, count int) {
 	most, cheapest := 0, 1e9
+	lasts := func(t gpuType, n int) bool {
+		return storageCost+float64(n*3)*(float64(c.hours)+0.6)*(t.price+0.03) <= budget
+	}
+	hasVideo := slices.ContainsFunc(gpuTypes[:8], func(t gpuType) bool { return !c.runsOutOfMemory(t, "video") && lasts(c.types[t.name], 1) })
 	for pass := range 2 {
 		for _, listed := range gpuTypes[:8] {
 			for n := 1; n <= 6; n++ {
 				t := c.types[listed.name]
-				if lasts := storageCost+float64(n*3)*(float64(c.hours)+0.6)*(t.price+0.03) <= budget; !lasts && (n > 1 || t.name != "1A6000.10V") {
+				if !lasts(t, n) && (n > 1 || t.name != "1A6000.10V") || hasVideo && c.runsOutOfMemory(t, "video") {
 					continue
 				}
 				takes, bill := c.playFixed(t, n, budget)

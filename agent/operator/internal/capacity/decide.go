@@ -48,6 +48,8 @@ type Situation struct {
 	LastRelease int64
 	ShareUsed   bool // the extra machines already use this class's share of the spare budget
 	Opening     int  // the machines that a class is expected to need, while it is starting
+	Expected    int  // the machines that a class is expected to need or has kept busy, if the budget covers them in every class
+	ClassStart  int64
 
 	Renting  operations.RentingSettings
 	Scaled   bool // a deployment other than --wake's was raised and has not been scaled down yet
@@ -261,7 +263,7 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			release(operations.ReleasedFewerPlanned)
 		case m.ForClass && !s.QueueHeld && m.SettingUp && count == 0: // its class was moved or removed
 			release(operations.ReleasedFewerPlanned)
-		case m.ForWait && !s.extraExpired(m) && len(d.Wanted)-unusable+others < s.Opening:
+		case s.isExpected(m, len(d.Wanted)-unusable+others):
 			keep(operations.ForWait)
 		case len(d.Release) == 0 && s.targetReleases(m): // one at a time
 			release(operations.ReleasedNotNeeded)

@@ -61,8 +61,49 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		e.Short, e.Summary = false, fmt.Sprintf("Expect to spend about %s.", money(cost))
 		e.Detail = fmt.Sprintf("%s will usually wait %s, on %s. ", sizing.DescribeClass(), waits, gpus) + describeMachines(o, sizing, machines, exactBudget(o.Ledger))
 	}
+	if failure := choice.OutOfMemory(paid.Type); failure != "" {
+		e.Unrehearsed = false // Another rehearsal would fail too.
+		e.Detail = failure + ". " + describeLargerGPU(o, choice) + " " + e.Detail
+	}
 	e.Detail += " " + sizing.Basis()
+	addPayment(e, o)
+	if choice.Workload.HasPaidJobs() {
+		without := o
+		without.Usual = usualMachines(choice.Workload.WithoutPaidJobs().Sizing(choice.Offer(o.Type)), o.Settings)
+		e.PaidJobs = "Jobs for paid services hold a GPU while they wait, which makes other jobs wait longer."
+		if added := cost - o.Ledger.Used() - without.LikelyForecast().Cost[currency]; added >= 1e6 {
+			e.PaidJobs = fmt.Sprintf("Jobs for paid services hold a GPU while they wait, which makes up about %s of the cost.", money(added))
+		}
+	}
 	return e
+}
+
+// describeLargerGPU says why a class doesn't get a type with more memory.
+func describeLargerGPU(o spending.Outlook, choice recommend.Choice) string {
+	switch {
+	case choice.OutOfMemory(o.Type) == "":
+		return "The budget doesn't pay for a larger GPU."
+	case slices.Contains(o.Settings.Types, o.Type):
+		return "Choose a larger type."
+	}
+	return "No larger GPU is in stock within your highest price."
+}
+
+// addPayment says what the Verda balance needs. Verda is paid in its own currency.
+func addPayment(e *status.CourseEstimate, o spending.Outlook) {
+	if o.Balance.Currency != o.Ledger.Budget.Currency {
+		return
+	}
+	needed, reserve := o.NeededBalance()
+	const unit = 1e6
+	e.Balance = status.Sums{o.Balance.Currency: (needed + unit - 1) / unit * unit}
+	e.Payment = fmt.Sprintf("This budget needs a Verda balance of %s, including a reserve of %s that isn't spent. ", o.Describe(needed), o.Describe(reserve))
+	if needed <= o.Balance.Amount {
+		e.Payment += "You have enough."
+		return
+	}
+	e.Payment += fmt.Sprintf("Add the missing %s at Verda.", o.Describe(needed-o.Balance.Amount))
+	e.BalanceLow = o.Balance.Amount < o.LikelyForecast().Cost[o.Balance.Currency]+reserve
 }
 
 // exactBudget writes the budget without rounding it, in the instructor's currency.
@@ -98,7 +139,7 @@ func budgetForExtra(o spending.Outlook) int64 {
 		return 0
 	}
 	reserved := o.Planned(spending.Extra).Forecast().Cost[o.Ledger.Budget.Currency]
-	return o.Ledger.Used() + reserved + int64(minSpareHours*float64(o.ExtraPrice.Hour+o.Disk))
+	return o.Ledger.Used() + reserved + int64(minSpareHours*float64(o.ExtraUnit().Hour+o.Disk))
 }
 
 func allowsExtra(o spending.Outlook) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -133,9 +134,7 @@ func (c *Controller) Outlook(t operations.Table) spending.Outlook {
 	choice := a.choice(t.Renting)
 	all, expected := choice.Placements("", true), choice.Expected()
 	o.Type, o.Cheaper = expected.Type, cheaperOptions(choice, all, o.Classes)
-	if s.TargetWait > 0 {
-		o.Usual = min(s.MaxMachines, choice.Workload.Sizing(expected).Enough(time.Duration(s.TargetWait)*time.Second))
-	}
+	o.Usual, o.Flexible = usualMachines(choice.Workload.Sizing(expected), s), choosesType(s, o.Classes) && !s.Spot
 	if o.FallbackLead = a.downloadLead(s); o.FallbackLead == 0 {
 		return o
 	}
@@ -146,9 +145,22 @@ func (c *Controller) Outlook(t operations.Table) spending.Outlook {
 	return o
 }
 
-// cheaperOptions returns what a class may get instead of the first placement, unless the admin chose types or numbers.
+// usualMachines returns the number that a class needs to meet the target wait, or 0 without one.
+func usualMachines(sizing recommend.Sizing, s operations.RentingSettings) int64 {
+	if s.TargetWait == 0 {
+		return 0
+	}
+	return min(s.MaxMachines, sizing.Enough(time.Duration(s.TargetWait)*time.Second))
+}
+
+// choosesType reports whether the admin has left both the type and the number of machines to the workshop.
+func choosesType(s operations.RentingSettings, classes []operations.Class) bool {
+	return s.TargetWait > 0 && len(s.Types) == 0 && !slices.ContainsFunc(classes, func(c operations.Class) bool { return c.Machines > 1 })
+}
+
+// cheaperOptions returns what a class may get instead of the first placement.
 func cheaperOptions(choice recommend.Choice, all []history.Offer, classes []operations.Class) (options []spending.Option) {
-	if s := choice.Settings; s.TargetWait == 0 || len(s.Types) > 0 || slices.ContainsFunc(classes, func(c operations.Class) bool { return c.Machines > 1 }) {
+	if !choosesType(choice.Settings, classes) {
 		return nil
 	}
 	for _, p := range choice.Cheaper(all) {
@@ -157,11 +169,11 @@ func cheaperOptions(choice recommend.Choice, all []history.Offer, classes []oper
 	return options
 }
 
-// lastingFirst returns a request's placements. For a class or its rehearsal, a cheaper one comes first if
-// the budget pays for every class on that one, but not on the best.
+// lastingFirst returns a request's placements. For a class, its extra machines or its rehearsal, a cheaper one
+// comes first if the budget pays for every class on that one, but not on the best.
 func (c *Controller) lastingFirst(t operations.Table, r request, a *account) []history.Offer {
 	all := a.placements(t, r)
-	if c.Money == nil || len(all) == 0 || r.reason != operations.ForClass && !r.rehearsal {
+	if c.Money == nil || len(all) == 0 || r.reason != operations.ForClass && r.reason != operations.ForWait && !r.rehearsal {
 		return all
 	}
 	o := c.Money.Outlook()
@@ -208,16 +220,36 @@ func (c *Controller) applySpendingRule(o *observation, a *account) {
 		return
 	}
 	outlook := c.outlookFor(spending.Extra, o.table, a)
-	price := outlook.ExtraPrice
-	if outlook.Incomplete || price.Hour <= 0 || price.Currency != o.table.Ledger.Budget.Currency {
+	price := outlook.ExtraUnit()
+	if outlook.Incomplete { // as in a new leader's first round
+		o.Expected = int(o.Renting.MaxMachines)
+		return
+	}
+	if price.Hour <= 0 || price.Currency != o.table.Ledger.Budget.Currency {
 		return
 	}
 	o.SpareHours, o.ShareUsed = float64(outlook.Allowance(spending.Extra))/float64(price.Hour+outlook.Disk), outlook.ShareUsed()
 	class, _ := ClassAt(o.table.Timetable, o.Now)
-	start := class.From + usualWarmUp
-	opens := o.InClass && o.Now >= start-openingMargin-o.Load.Setup && o.Now < start+openingTime && o.LastRelease < class.From
-	if opens && a.workload.Sizing(status.Offer{Type: outlook.Type}).Measured() { // Nothing is rented on a guess.
-		o.Opening = int(outlook.Affordable().Usual)
+	if o.ClassStart = class.From + usualWarmUp; o.InClass {
+		o.expectMachines(outlook, a, class)
+	}
+}
+
+// expectMachines sets the numbers that a class opens with, and keeps through a talk. Nothing is rented or
+// kept on a guess, such as the time of paid jobs.
+func (o *observation) expectMachines(outlook spending.Outlook, a *account, class operations.Class) {
+	paid, usual := outlook.Affordable(), int64(0)
+	if sizing := a.workload.WithoutPaidJobs().Sizing(a.choice(o.table.Renting).Offer(outlook.Type)); sizing.Measured() {
+		usual = min(paid.Usual, usualMachines(sizing, o.Renting))
+	}
+	if o.Now >= o.ClassStart-openingMargin-o.Load.Setup && o.Now < o.ClassStart+openingTime && o.LastRelease < class.From {
+		o.Opening = int(usual)
+	}
+	if paid.Usual < outlook.Usual || paid.Type != outlook.Type {
+		return
+	}
+	if o.Expected = int(usual); usual > 0 && !o.ShareUsed {
+		o.Expected = max(o.Expected, int(math.Round(o.Load.PeakRate/float64(max(1, o.Load.Size)))))
 	}
 }
 

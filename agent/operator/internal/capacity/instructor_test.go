@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -27,6 +28,7 @@ import (
 // delivered is what the participants and the instructor get.
 type delivered struct {
 	takes, rentals, unrehearsed     int
+	lostToBalance                   int       // rounds of class in which the Verda balance was too low for its machines
 	waits                           []float64 // seconds from a click until its first job starts, or class ends
 	withoutGPU, bill, shown, budget float64
 	days                            []string
@@ -48,6 +50,9 @@ type instructor struct {
 
 func (d *instructor) View() status.View {
 	v := status.View{Now: world.Now(), Head: status.Head{Level: state.Level}, Templates: []status.Template{{Name: "video", Makes: "video"}, {Name: "image", Makes: "image"}}}
+	if d.course.paidShare > 0 {
+		v.Templates = append(v.Templates, status.Template{Name: "paid", Makes: "video", Paid: true, PaidOnly: true})
+	}
 	for i := range d.people {
 		v.People = append(v.People, status.Person{Name: cluster.User(fmt.Sprint("user", i)), Enrolled: true})
 	}
@@ -99,7 +104,7 @@ func (d *instructor) pass(minutes int) {
 	}
 }
 
-// rehearse records the true times on the type that a class would get.
+// rehearse records the true times on the type that a class would get, and returns that type.
 func (d *instructor) rehearse() string {
 	next, err := d.leader.controller.NextPlacement(orders.Offer{})
 	if err != nil {
@@ -109,7 +114,13 @@ func (d *instructor) rehearse() string {
 	r.Began, r.Ended = world.Now(), world.Now()
 	for _, name := range []string{"video", "image"} {
 		run := map[string]float64{"video": d.course.video, "image": d.course.image}[name]
-		r.Proofs = append(slices.Clip(r.Proofs), operations.Proof{Template: name, Began: r.Began, Result: operations.Passed, Setup: operations.RunSetup{Type: t.name}})
+		proof := operations.Proof{Template: name, Began: r.Began, Result: operations.Passed, Setup: operations.RunSetup{Type: t.name}}
+		if d.course.runsOutOfMemory(t, name) {
+			proof.Result, proof.OutOfMemory = operations.Failed, true
+		}
+		if r.Proofs = append(slices.Clip(r.Proofs), proof); proof.OutOfMemory {
+			continue
+		}
 		r.Timings = append(slices.Clip(r.Timings), operations.Timing{
 			Template: name, Type: t.name, Began: r.Began, Millis: int64(1000 * d.course.seconds(t, run, name, "")), SecondMillis: int64(1000 * d.course.seconds(t, run, name, name)),
 		})
@@ -155,6 +166,9 @@ func (d *instructor) planCourse(choice entries) {
 	}
 	maps.Copy(fields, advice.Fields)
 	d.save("course", fields)
+	if d.course.paysAsked {
+		d.mock.SetBalance(float64(advice.Course.Balance["EUR"]) / 1e6)
+	}
 }
 
 // play follows the checklist through the real forms (people, Plan the course, a rehearsal), and teaches.
@@ -170,6 +184,10 @@ func (c cohort) play(t *testing.T, choice entries) (f delivered) {
 		d.pass(2)
 		rehearsed := h100
 		if !choice.unrehearsed {
+			rehearsed = d.rehearse()
+		}
+		if c.runsOutOfMemory(c.typeOf(rehearsed), "video") {
+			d.pass(2)
 			rehearsed = d.rehearse()
 		}
 		if choice.prepare != nil {
@@ -202,6 +220,12 @@ func (c cohort) play(t *testing.T, choice entries) (f delivered) {
 func (c cohort) newInstructor(t *testing.T) *instructor {
 	d := &instructor{workshop: newWorkshop(t, c.seed, state.Level), course: c, people: c.people}
 	d.mode, d.joinTime = policy.Fair, *simJoinTime
+	if c.slowJoin {
+		d.joinTime = 16 * time.Minute
+	}
+	if c.ownGPU {
+		d.connect("own", 0).classes = map[string]bool{}
+	}
 	d.mock.SetBalance(10_000)
 	d.mock.AddSharedVolume("models", "FIN-01", 220)
 	d.mock.SetStock("", "", false, false)
@@ -210,6 +234,11 @@ func (c cohort) newInstructor(t *testing.T) *instructor {
 		d.mock.SetStock(gpu.name, "", false, true)
 	}
 	return d
+}
+
+// wasReleasedForBalance reports whether a machine went to protect the Verda balance.
+func (w *workshop) wasReleasedForBalance() bool {
+	return slices.ContainsFunc(w.tables.Operations().Renting.Machines, func(row operations.Rented) bool { return row.Reason == "balance" })
 }
 
 // teach lets each person queue, wait for the result, think and queue again.
@@ -235,7 +264,10 @@ func (d *instructor) teach(day int, start time.Time, choice entries, f *delivere
 		}
 		length := time.Duration(c.seconds(c.typeOf(name), job.run, job.model, g.model) * float64(time.Second))
 		p, done := job.who, time.Now().Add(length)
-		if g.model = job.model; !p.queued.IsZero() {
+		if job.model != "paid" {
+			g.model = job.model
+		}
+		if !p.queued.IsZero() {
 			f.waits, p.queued = append(f.waits, time.Since(p.queued).Seconds()), time.Time{}
 		}
 		if p.open--; done.After(p.next) {
@@ -244,7 +276,7 @@ func (d *instructor) teach(day int, start time.Time, choice entries, f *delivere
 		if p.open == 0 {
 			p.next = p.next.Add(c.pause(p.random))
 		}
-		if done.Before(end) {
+		if done.Before(end) && !c.runsOutOfMemory(c.typeOf(name), job.model) {
 			f.takes++
 		}
 		return length
@@ -264,6 +296,12 @@ func (d *instructor) teach(day int, start time.Time, choice entries, f *delivere
 				for p.open, p.queued = 0, now; p.open < n; p.open++ {
 					job := d.newJob()
 					job.ID.User, job.Form, job.Models = cluster.User(fmt.Sprint("user", i)), model, []string{model}
+					if c.ownGPU {
+						job.Classes = []string{model}
+					}
+					if model == "paid" {
+						job.APINodes, job.PaidOnly, job.Models = true, true, nil
+					}
 					takes[job.ID] = take{p, model, run}
 					d.commit(&job)
 				}
@@ -284,8 +322,11 @@ func (d *instructor) teach(day int, start time.Time, choice entries, f *delivere
 		if d.tick(resolution); now.Before(start) {
 			continue
 		}
-		if d.working() == 0 {
+		if d.working() == 0 || c.ownGPU && d.working() == 1 && d.counts().Waiting > 0 {
 			f.withoutGPU += 0.5
+		}
+		if d.serving() == 0 && slices.ContainsFunc(d.problems(), condition.RentingNoFunds.Is) || d.wasReleasedForBalance() {
+			f.lostToBalance++
 		}
 		var count string
 		if live := d.mock.Live(); len(live) == 0 {

@@ -25,6 +25,7 @@ type Load struct {
 	Rate    float64 // the number of workers that the work queued during loadWindow would occupy
 	// SteadyRate is Rate without bursts, and falls as soon as people stop queuing.
 	SteadyRate float64
+	PeakRate   float64 // the highest SteadyRate of this class
 
 	Workers  int     // that are taking jobs
 	Starting []int64 // for each machine that is not ready, the time until it should be
@@ -145,6 +146,11 @@ func (c *Controller) followLoad(o *observation, r *recentWork) {
 	perJob := float64(r.doneTotal+l.Backlog) / float64(max(1, sampled)) / loadWindow
 	l.Rate = perJob * float64(r.older+r.newer)
 	l.SteadyRate = min(l.Rate, 3*perJob*float64(min(r.older, r.newer)))
+	if m.peakClass != o.ClassUntil {
+		m.peakClass, m.peakRate = o.ClassUntil, 0
+	}
+	m.peakRate = max(m.peakRate, l.SteadyRate)
+	l.PeakRate = m.peakRate
 
 	for i := range o.Machines {
 		machine := &o.Machines[i]
@@ -156,7 +162,7 @@ func (c *Controller) followLoad(o *observation, r *recentWork) {
 		switch {
 		case machine.Leaving, machine.Unusable, machine.DrainedBy != "":
 		case machine.Kind != Rented:
-			if o.Now-m.machines[member.Name].lastJob < loadWindow { // otherwise it may not suit these jobs
+			if machine.Available && o.Now-m.machines[member.Name].lastJob < loadWindow { // otherwise it may not suit these jobs
 				l.Workers += machine.Workers
 			}
 		case machine.Workers == 0:

@@ -21,9 +21,13 @@ type memory struct {
 	refused   map[jobs.ID]refusal
 	equipment string // with which they were refused
 
+	own ownMachines
+
 	heldSince int64 // since when a full disk has held the queue
 
 	lastWaiting, lastHeld, longSince int64            // see Load
+	peakRate                         float64          // see Load
+	peakClass                        int64            // the end of its class
 	spareSince                       map[string]int64 // see Machine
 	paidStarting                     int64            // when a worker for paid services was last seen starting
 
@@ -70,6 +74,7 @@ func (c *Controller) complete(o *observation) {
 	freeSince := c.followMachines(o)
 	c.followHold(o)
 	c.followJobs(o, c.withoutAwaitedPaid(o, runnable), leftOver, freeSince, prospects)
+	c.followOwnMachines(o, prospects)
 	c.followNight(o, freeSince)
 	c.followLoad(o, work)
 }

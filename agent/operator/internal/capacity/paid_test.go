@@ -136,12 +136,13 @@ func TestReservedMachineIsResumed(t *testing.T) {
 
 func TestUnreportedGPUBesideAPaidWorkerRentsNothing(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
-		w.connect("studio", 0).classes = map[string]bool{}
+		w.connect("studio", 0).classes = map[string]bool{"KSampler": true}
 		w.tick(step)
 		w.commit(&state.SetPaidOnly{Node: "studio", Worker: "studio/1"})
 		w.commit(&models.PutWorker{Worker: models.Worker{ID: "studio/0", Node: "studio", Caps: cluster.Ref(strings.Repeat("a", 64))}})
 		w.turnOn(operations.RentingSettings{})
 		w.leader.dead, w.reportDelay = true, time.Minute
+		w.gpus[0].modelsAt = at("08:02") // so that the job is still waiting
 		w.submit("KSampler")
 		w.until("08:02")
 		w.wantMachines(0, 0)

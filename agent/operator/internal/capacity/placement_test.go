@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
+	"github.com/ahelme/comfyume/agent/operator/internal/spending"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -223,7 +224,7 @@ func TestForecastAndReserveUseTheHighestPrice(t *testing.T) {
 		settings := w.plan().Renting.RentingSettings
 		settings.TargetWait = 180
 		w.turnOn(settings)
-		reserve := 500 - float64(w.leader.money.SpareBudget(w.leader.money.Outlook().ExtraPrice))/1e6
+		reserve := 500 - float64(w.leader.money.Outlook().Planned(spending.Extra).Forecast().Left)/1e6
 		if reserve < highest-0.01 || reserve > highest+0.01 {
 			t.Errorf("the reserve is %.2f, want %.2f", reserve, highest)
 		}

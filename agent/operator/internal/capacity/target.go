@@ -34,6 +34,9 @@ const (
 	// while jobs are on hold, since they are missing from the load.
 	spareTime     = 3 * minute
 	heldSpareTime = 15 * minute
+	// talkTime replaces them for the machines that a class is expected to need. It outlasts a half-hour talk
+	// and the time that the load takes to rise again.
+	talkTime = 45 * minute
 	// offeredKeep is how long an offered machine is kept once it should be ready, even if it is idle.
 	offeredKeep = 20 * minute
 
@@ -86,6 +89,14 @@ func (s Situation) targetReleases(m Machine) bool {
 		return false
 	}
 	return s.Now-max(m.SpareSince, s.Load.LastHeld) >= spareTime || s.Now-m.SpareSince >= heldSpareTime
+}
+
+// isExpected reports whether a machine stays even without work, after some others have been kept.
+func (s Situation) isExpected(m Machine, kept int) bool {
+	if s.extraExpired(m) {
+		return false
+	}
+	return kept < s.Opening || kept < s.Expected && (m.SpareSince == 0 || s.Now-max(m.SpareSince, s.ClassStart) < talkTime)
 }
 
 // isSpare reports whether the other machines could meet the target without this one.

@@ -76,6 +76,24 @@ func (o Outlook) AdviseBalance() (a BalanceAdvice) {
 	return a
 }
 
+// NeededBalance returns the Verda balance with which only the budget can stop a class. It is the rest of
+// the budget, and a reserve that freeBalance requires but that is not spent.
+func (o Outlook) NeededBalance() (total, reserve int64) {
+	planned := o.Planned(Extra)
+	var classMachines, until int64
+	for _, p := range planned.periods() {
+		classMachines, until = max(classMachines, p.Machines), max(until, p.Until)
+	}
+	billed := classMachines * finishTime
+	if o.Settings.TargetWait > 0 { // The budget already keeps DrainLimit for each extra machine.
+		billed += (o.Settings.MaxMachines - classMachines) * releaseTime
+	}
+	highest := max(o.Unit.Hour, o.ExtraPrice.Hour, o.Settings.MaxPrice.Hour) + planned.Disk
+	reserve = cost(o.Balance.Standing, reserveTime) + cost(highest, billed)
+	unbudgeted := cost(max(0, o.Balance.Standing-o.Standing[o.Balance.Currency]), until-o.Now)
+	return max(0, o.budgetLeft()) + unbudgeted + reserve, reserve
+}
+
 // NightShortfall returns what the budget lacks for the waiting overnight renders. If no night is
 // scheduled, it assumes one that starts now, or after the class that is in progress.
 func (o Outlook) NightShortfall() int64 {

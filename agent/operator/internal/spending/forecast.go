@@ -33,6 +33,7 @@ type Outlook struct {
 	Type             string     // of the machine that a class would get
 	Usual            int64      // the machines that a class needs to meet the target wait, or 0
 	Cheaper          []Option   // what a class may get instead if money is short, fastest first
+	Flexible         bool       // the workshop chooses among on-demand types, so a class can always take a cheaper one
 	Unit             jobs.Price // the expected price of one more machine
 	ExtraPrice       jobs.Price // the highest price of a machine that the target wait may add
 	Lead             int64      // by which every class's machines start early
@@ -87,6 +88,22 @@ func (o Outlook) Affordable() Outlook {
 		}
 	}
 	return o
+}
+
+// ExtraUnit returns the price at which the target wait's machines are planned, and the timetable's are reserved.
+// That is the highest, unless a class can take a cheaper type when the expected one sells out.
+func (o Outlook) ExtraUnit() jobs.Price {
+	if !o.Flexible {
+		return o.ExtraPrice
+	}
+	o.Usual = 0
+	price := o.Affordable().Unit
+	for _, m := range o.Rented {
+		if m.Extra { // It may have been the last of its type in stock.
+			price.Hour = min(price.Hour, m.Price.Hour)
+		}
+	}
+	return price
 }
 
 // With adds a machine.

@@ -121,12 +121,12 @@ func (o Outlook) limits(p Purpose) []headroom {
 // Planned returns the outlook whose cost comes before a purpose. It leaves out the target wait's machines,
 // since they are released before they use what the rest needs.
 func (o Outlook) Planned(p Purpose) Outlook {
+	if p == Extra {
+		o = o.AtPrice(o.ExtraUnit())
+		o.StandingMachines, o.OwnMachines, o.Usual, o.Cheaper = 0, 0, 0, nil
+	}
 	o.Rented = slices.DeleteFunc(slices.Clone(o.Rented), func(m Machine) bool { return m.Extra })
 	o.NightUsed, o.NightWork = p == Practice, 0 // Renders are often requested at the last minute.
-	if p == Extra {                             // Its orders can use up the stock at the expected price.
-		o.StandingMachines, o.OwnMachines, o.Usual, o.Cheaper = 0, 0, 0, nil
-		return o.AtPrice(o.ExtraPrice)
-	}
 	return o
 }
 

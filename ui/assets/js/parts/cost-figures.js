@@ -51,7 +51,3 @@ export function costFigures(c) {
 
 /** @type {(f: ReturnType<typeof costFigures>["all"][number]) => HTMLElement} */
 export const costFigure = (f) => figure(f.warn ? { ...f, note: el("b.tone", { "data-tone": "hold" }, f.note) } : f);
-
-/** @type {(course: API.CourseEstimate) => HTMLElement} The expected cost and wait. */
-export const courseEstimate = ({ summary, detail, short }) =>
-  el("p.course-estimate", el(short ? "b.tone" : "b", { "data-tone": short && "hold" }, summary), " ", detail);

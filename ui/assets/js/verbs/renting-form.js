@@ -3,12 +3,12 @@ import { showHourly, showMoney, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { post } from "../feed.js";
 import { button } from "../parts/button.js";
-import { courseEstimate } from "../parts/cost-figures.js";
 import { fold } from "../parts/dialog.js";
 import { table } from "../parts/table.js";
 import { takeTime } from "../views/template-speed.js";
 import { browserZone } from "../zone.js";
 import { dayFields, machinesField } from "./class-days.js";
+import { courseEstimate } from "./course-estimate.js";
 import { field, readFields } from "./form.js";
 
 /** @typedef {API.FormsRatedOffer} Offer */
@@ -346,7 +346,7 @@ export class RentingForm {
     const details = {
       budget: [
         currency,
-        `For ${until || this.#control("date")?.value ? "the whole course" : "one day"}, including storage until it ends${spent}. This isn't your Verda balance.`,
+        `For ${until || this.#control("date")?.value ? "the whole course" : "one day"}, including storage until it ends${spent}.`,
       ],
       max: ["at most", ""],
       price: [
@@ -419,7 +419,7 @@ export class RentingForm {
       ...top.sort((a, b) => Number(!a.warn) - Number(!b.warn)).map((note) => noteLine(note, display)),
       days.length > 0 && el("span.sub", days.join(" ")),
     ];
-    this.#outcome.dataset.tone = course?.short || (notes.rate && !course) || top.some((note) => note.warn) ? "hold" : "go";
+    this.#outcome.dataset.tone = course?.short || course?.balance_low || (notes.rate && !course) || top.some((note) => note.warn) ? "hold" : "go";
     this.#outcome.replaceChildren(...lines.filter(Boolean));
   }
 }
