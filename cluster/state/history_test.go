@@ -464,6 +464,15 @@ func history(level uint32) (all []cluster.Command) {
 	// A file that was restored without its job is a full render again.
 	do(&files.Adopt{User: "bob", Files: []files.File{{Place: files.PlaceOf(files.Output, "full.mp4"), Ref: ref, Size: 1, Created: 1}}})
 	do(&takes.SetVersion{User: "bob", Path: "full.mp4", Draft: "d", Mark: takes.Reject}, &takes.SetVersion{User: "bob", Path: "missing.mp4", Draft: "d"})
+	if level < 19 {
+		return all
+	}
+
+	// A rehearsal records that a template ran out of memory.
+	do(&operations.SetRehearsal{Rehearsal: operations.Rehearsal{
+		Revision: 1, Began: 3, Runs: []operations.Run{{Template: "t", Result: operations.Failed, OutOfMemory: true}},
+		Proofs: []operations.Proof{{Template: "t", Result: operations.Failed, OutOfMemory: true}},
+	}})
 	return all
 }
 

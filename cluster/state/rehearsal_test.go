@@ -35,3 +35,17 @@ func TestRehearsalDraftWaitsForItsLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestOutOfMemoryWaitsForItsLevel(t *testing.T) {
+	for level, want := range map[uint32]bool{18: false, 19: true} {
+		m := state.New(quiet())
+		if _, err := apply(t, m, &state.SetLevel{Level: level}, ""); err != nil {
+			t.Fatal(err)
+		}
+		command := &operations.SetRehearsal{Rehearsal: operations.Rehearsal{Runs: []operations.Run{{OutOfMemory: true}}, Proofs: []operations.Proof{{OutOfMemory: true}}}}
+		got := m.Fit(command).(*operations.SetRehearsal)
+		if got.Runs[0].OutOfMemory != want || got.Proofs[0].OutOfMemory != want || !command.Runs[0].OutOfMemory || !command.Proofs[0].OutOfMemory {
+			t.Errorf("level %d: got %+v from %+v", level, got, command)
+		}
+	}
+}
