@@ -33,7 +33,7 @@ func (c Choice) OutOfMemory(name string) string {
 			return !tried && t.outOfMemory[o.Type] && gpuMemory(o) >= gpuMemory(c.Offer(name))
 		})
 		if i >= 0 && c.Offer(name).VRAMGB > 0 {
-			return fmt.Sprintf("“%s” ran out of memory on %s in your rehearsal, and %s has no more", t.title, label(c.Offers[i]), label(c.Offer(name)))
+			return fmt.Sprintf("“%s” ran out of memory on %s in your rehearsal, and %s has no more memory", t.title, label(c.Offers[i]), label(c.Offer(name)))
 		}
 	}
 	return ""

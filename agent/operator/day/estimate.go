@@ -59,7 +59,11 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 	e.Forecast, e.MaxForecast, e.Added = after.Forecast, after.MaxForecast, status.Sums{}
 	e.ForecastAtMaxPrice, e.Costs = after.ForecastAtMaxPrice, &after
 	if shortfall := balanceShortfall(assumed); shortfall != "" && assumed.Settings.On {
-		e.Notes = append(e.Notes, "With this change, "+shortfall+"."+assumed.DescribeOwn(d.TimeZone()))
+		note := "With this change, " + shortfall + "."
+		if after.Course != nil && after.Course.BalanceLow { // She must be asked for only one amount.
+			note = after.Course.Payment
+		}
+		e.Notes = append(e.Notes, note+assumed.DescribeOwn(d.TimeZone()))
 	}
 	if slices.ContainsFunc(t.Renting.Machines, isKept) {
 		e.Notes = append(e.Notes, "The total assumes that currently rented machines run until their time limit. The cost may be lower if one is released sooner, such as after a rehearsal.")

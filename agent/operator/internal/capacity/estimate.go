@@ -72,8 +72,9 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		without.Usual = usualMachines(choice.Workload.WithoutPaidJobs().Sizing(choice.Offer(o.Type)), o.Settings)
 		e.PaidJobs = "Jobs for paid services hold a GPU while they wait, which makes other jobs wait longer."
 		if added := cost - o.Ledger.Used() - without.LikelyForecast().Cost[currency]; added >= 1e6 {
-			e.PaidJobs = fmt.Sprintf("Jobs for paid services hold a GPU while they wait, which makes up about %s of the cost.", money(added))
+			e.PaidJobs = fmt.Sprintf("Jobs for paid services hold a GPU while they wait, which adds about %s. The estimate includes that.", money(added))
 		}
+		e.PaidJobs += " Their times are a guess, even after a rehearsal."
 	}
 	return e
 }
@@ -86,7 +87,7 @@ func describeLargerGPU(o spending.Outlook, choice recommend.Choice) string {
 	case slices.Contains(o.Settings.Types, o.Type):
 		return "Choose a larger type."
 	}
-	return "No larger GPU is in stock within your highest price."
+	return "Larger GPUs are sold out, have just failed to start, or cost more than your highest price."
 }
 
 // addPayment says what the Verda balance needs. Verda is paid in its own currency.

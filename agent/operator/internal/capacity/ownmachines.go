@@ -49,9 +49,12 @@ func (c *Controller) followOwnMachines(o *observation, p prospects) {
 			declining[name] = true
 		}
 	}
+	// They may suit all other jobs, so only enough of them are left out to rent one machine.
+	counted := len(working)
 	for i, machine := range o.Machines {
-		if declining[machine.Name] || o.Now < own.unsuitableUntil[machine.Name] {
+		if (declining[machine.Name] || o.Now < own.unsuitableUntil[machine.Name]) && counted >= min(len(working), max(1, o.ClassMachines)) {
 			o.Machines[i].Available = false
+			counted--
 		}
 	}
 }

@@ -96,7 +96,8 @@ func (s Situation) isExpected(m Machine, kept int) bool {
 	if s.extraExpired(m) {
 		return false
 	}
-	return kept < s.Opening || kept < s.Expected && (m.SpareSince == 0 || s.Now-max(m.SpareSince, s.ClassStart) < talkTime)
+	unneededSince := max(cmp.Or(m.SpareSince, m.IdleSince), s.ClassStart) // A machine that can't work is never spare.
+	return kept < s.Opening || kept < s.Expected && m.DrainedBy == "" && s.Now-unneededSince < talkTime
 }
 
 // isSpare reports whether the other machines could meet the target without this one.

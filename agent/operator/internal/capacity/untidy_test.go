@@ -8,9 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -62,7 +64,7 @@ func TestRehearsalThatRunsOutOfMemoryGetsALargerGPU(t *testing.T) {
 		d.order(status.Order{Verb: "renting/refresh"})
 	}
 	for why, block := range map[string]func(*instructor, bool){
-		"No larger GPU is in stock": func(d *instructor, blocked bool) { stockLarge(d, !blocked) },
+		"Larger GPUs are sold out": func(d *instructor, blocked bool) { stockLarge(d, !blocked) },
 		"doesn't pay for a larger":  func(d *instructor, blocked bool) { d.setBudget(map[bool]float64{true: 16, false: 400}[blocked]) },
 	} {
 		inPlannedCourse(t, c, 400, func(d *instructor) {
@@ -118,6 +120,9 @@ func TestClassKeepsItsMachinesThroughATalkButNotAllDay(t *testing.T) {
 		d.leader.dead = true
 		d.until("+09:40")
 		d.wantMachines(3, 3)
+		d.commit(&state.DrainNode{ID: cluster.NodeID(d.gpus[2].name)})
+		d.until("+09:44")
+		d.wantMachines(3, 2)
 		d.until("+10:25")
 		d.wantMachines(3, 1)
 	})
@@ -164,6 +169,19 @@ func TestOwnMachineOnlyCountsIfItCanRunTheJobs(t *testing.T) {
 			w.submit("Video")
 			w.until("11:30")
 			w.wantMachines(1, 0)
+		})
+	})
+	t.Run("one job doesn't replace all of her machines", func(t *testing.T) {
+		inWorkshop(t, func(w *workshop) {
+			for _, name := range []string{"a", "b", "c"} {
+				w.connect(name, 0).classes = map[string]bool{"Image": true}
+			}
+			w.turnOn(operations.RentingSettings{})
+			w.planClass("09:00", "12:00", 3)
+			w.until("09:30")
+			w.submit("Video")
+			w.until("10:30")
+			w.wantMachines(1, 1)
 		})
 	})
 	t.Run("the job is cancelled", func(t *testing.T) {

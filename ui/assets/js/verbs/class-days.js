@@ -87,7 +87,7 @@ async function estimateDialog({ form, target = "", body, hint, ...options }) {
               el("b", upper(estimate.summary)),
               estimate.maximum > 0 && aboveMaximum(estimate.maximum, fields.machines),
               costLines(estimate),
-              estimate.notes?.map((note) => el("p.quiet", note)),
+              estimate.notes?.map((note) => note !== estimate.costs?.course?.payment && el("p.quiet", note)),
             ],
       ).childNodes,
     );
