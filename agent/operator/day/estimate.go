@@ -91,7 +91,8 @@ func (d *Money) estimateProposal(o status.Order, t operations.Table, b bills) *s
 			e.Notes = []string{cluster.MessageOf(err)}
 			return e
 		}
-		t.Timetable, e.Summary, e.Notes = revised.Timetable, revised.subject, append(revised.notes, outsideCourse(revised, d.Course(), o)...)
+		days := status.Order{Days: o.Days} // o.At is the budget's start, and no class day.
+		t.Timetable, e.Summary, e.Notes = revised.Timetable, revised.subject, append(revised.notes, outsideCourse(revised, d.Course(), days)...)
 		e.Maximum = exceededMaximum(*o.Renting, o.N)
 	}
 	amount, err := typed.Amount(o.Amount, typed.Currencies{})

@@ -120,7 +120,7 @@ func TestTypingASuggestedAmountGivesThatAmount(t *testing.T) {
 	lookTwice("money-form")
 	t.Logf("the form has %d words", len(strings.Fields(board.Text(`document.querySelector("dialog").innerText`))))
 	unfoldAll(board)
-	if text := board.Text(`document.body.innerText.replace(/.*1 EUR (=|in) .*/g, "")`); strings.Contains(text, "EUR") {
+	if text := board.Text(`document.body.innerText.replace(/.*1 EUR (=|in) .*|AUD \([\d,.]+ EUR\) at Verda/g, "")`); strings.Contains(text, "EUR") {
 		t.Errorf("an amount isn't in her currency:\n%s", text)
 	}
 	keepBoth(board, "money-advanced", "[name=kind]")

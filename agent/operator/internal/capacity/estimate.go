@@ -90,7 +90,7 @@ func describeLargerGPU(o spending.Outlook, choice recommend.Choice) string {
 	return "Larger GPUs are sold out, have just failed to start, or cost more than your highest price."
 }
 
-// addPayment says what the Verda balance needs. Verda is paid in its own currency.
+// addPayment says what the Verda balance needs.
 func addPayment(e *status.CourseEstimate, o spending.Outlook) {
 	if o.Balance.Currency != o.Ledger.Budget.Currency {
 		return
@@ -98,12 +98,16 @@ func addPayment(e *status.CourseEstimate, o spending.Outlook) {
 	needed, reserve := o.NeededBalance()
 	const unit = 1e6
 	e.Balance = status.Sums{o.Balance.Currency: (needed + unit - 1) / unit * unit}
-	e.Payment = fmt.Sprintf("This budget needs a Verda balance of %s, including a reserve of %s that isn't spent. ", o.Describe(needed), o.Describe(reserve))
+	e.Payment = fmt.Sprintf("This budget needs a Verda balance of %s, including a reserve of %s that isn't spent. ", roundUp(o, needed, unit), roundUp(o, reserve, unit))
 	if needed <= o.Balance.Amount {
 		e.Payment += "You have enough."
 		return
 	}
-	e.Payment += fmt.Sprintf("Add the missing %s at Verda.", o.Describe(needed-o.Balance.Amount))
+	missing, billed := roundUp(o, needed-o.Balance.Amount, unit).String(), o.Describe(needed-o.Balance.Amount)
+	if missing != billed { // A top-up is entered in Verda's currency.
+		missing += " (" + billed + ")"
+	}
+	e.Payment += "Add the missing " + missing + " at Verda."
 	e.BalanceLow = o.Balance.Amount < o.LikelyForecast().Cost[o.Balance.Currency]+reserve
 }
 

@@ -42,10 +42,11 @@ async function review(verb, unprompted) {
         el("b", estimate.summary),
         estimate.changes.map((change) => el("p", change)),
       ),
-      estimate.notes?.map((note) => warning(note)),
+      estimate.notes?.map((note) => note !== estimate.costs?.course?.payment && warning(note)),
       estimate.forecast && [costLines(estimate), el("p.quiet.small", "The total includes storage and what you have already spent.")],
     ],
   });
+  /** @type {HTMLElement} */ (box.querySelector(".body")).tabIndex = 0; // It may scroll, and has no fields.
   // The Enter key that saved the previous dialog must not also confirm this one.
   if (unprompted) box.querySelector("button").focus();
   return box;
