@@ -190,13 +190,13 @@ func TestRankPaysForEveryMachineOnTheTimetable(t *testing.T) {
 	}
 }
 
-func TestPaidTemplatesDoNotChangeTheGPUsThatAClassNeeds(t *testing.T) {
-	sizing := func(all ...status.Template) recommend.Sizing {
-		return recommend.NewWorkload(status.View{Templates: all}, nil, operations.Table{}).Sizing(h100)
+func TestPaidTemplatesOnlyNeedGPUsWithoutAMachineForPaidServices(t *testing.T) {
+	wait := func(reserved []status.Worker, all ...status.Template) time.Duration {
+		return recommend.NewWorkload(status.View{Templates: all, PaidWorkers: reserved}, nil, operations.Table{}).Sizing(h100).Wait(1)
 	}
-	image := status.Template{Name: "image", Makes: "image"}
-	alone, withPaid := sizing(image), sizing(image, status.Template{Name: "kling", Makes: "video", PaidOnly: true})
-	if alone.Wait(1) != withPaid.Wait(1) {
-		t.Errorf("a paid template changes the wait from %s to %s", alone.Wait(1), withPaid.Wait(1))
+	image, paid := status.Template{Name: "image", Makes: "image"}, status.Template{Name: "kling", Makes: "video", PaidOnly: true}
+	alone, onGPUs, elsewhere := wait(nil, image), wait(nil, image, paid), wait([]status.Worker{{ID: "cpu/0"}}, image, paid)
+	if onGPUs <= alone || elsewhere != alone {
+		t.Errorf("the wait is %s without a paid template, %s with one, and %s with a machine for it", alone, onGPUs, elsewhere)
 	}
 }
