@@ -419,7 +419,8 @@ export class RentingForm {
       ...top.sort((a, b) => Number(!a.warn) - Number(!b.warn)).map((note) => noteLine(note, display)),
       days.length > 0 && el("span.sub", days.join(" ")),
     ];
-    this.#outcome.dataset.tone = course?.short || course?.balance_low || (notes.rate && !course) || top.some((note) => note.warn) ? "hold" : "go";
+    this.#outcome.dataset.tone =
+      course?.short || course?.balance_low || (notes.rate && !course) || top.some((note) => note.warn) ? "hold" : "go";
     this.#outcome.replaceChildren(...lines.filter(Boolean));
   }
 }
