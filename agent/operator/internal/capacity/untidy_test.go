@@ -65,7 +65,7 @@ func TestRehearsalThatRunsOutOfMemoryGetsALargerGPU(t *testing.T) {
 	}
 	for why, block := range map[string]func(*instructor, bool){
 		"Larger GPUs are sold out": func(d *instructor, blocked bool) { stockLarge(d, !blocked) },
-		"doesn't pay for a larger":  func(d *instructor, blocked bool) { d.setBudget(map[bool]float64{true: 16, false: 400}[blocked]) },
+		"doesn't pay for a larger": func(d *instructor, blocked bool) { d.setBudget(map[bool]float64{true: 16, false: 400}[blocked]) },
 	} {
 		inPlannedCourse(t, c, 400, func(d *instructor) {
 			block(d, true)
