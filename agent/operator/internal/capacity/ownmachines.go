@@ -6,7 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
-// ownMachines is what a leader has learned about the GPU machines that the workshop didn't rent.
+// ownMachines tracks which jobs the admin's own GPU machines can't run. It is kept in the leader's memory.
 type ownMachines struct {
 	declined        map[jobs.ID][]string // the machines that can't run each waiting job
 	unsuitableUntil map[string]int64

@@ -346,7 +346,7 @@ export class RentingForm {
     const details = {
       budget: [
         currency,
-        `For ${until || this.#control("date")?.value ? "the whole course" : "one day"}, including storage until it ends${spent}.`,
+        `For ${until || this.#control("date")?.value ? "the whole course" : "one day"}, including storage until it ends${spent}. This isn't your Verda balance.`,
       ],
       max: ["at most", ""],
       price: [
