@@ -40,6 +40,18 @@ for (const status of [0, 502]) {
   });
 }
 
+test("after a new sign-in the socket is replaced, and the notice stays until it works", async (t) => {
+  const page = setUp(t, 401);
+  const notices = () => page.monitor.items("Download", false).map(({ key }) => key);
+  await page.wait(11);
+  assert.deepEqual([notices(), page.reconnects], [["signed-out"], 0]);
+  page.status = 200;
+  await page.wait(10);
+  assert.deepEqual([notices(), page.reconnects], [["signed-out"], 1]);
+  page.monitor.heard();
+  assert.deepEqual(notices(), []);
+});
+
 test("an upload that holds up requests is no outage", async (t) => {
   const page = setUp(t, 0);
   for (const gap of [3, 12, 9, 12]) {

@@ -180,6 +180,8 @@ func TestCanvasSaysThatItsSessionHasEnded(t *testing.T) {
 	t.Parallel()
 	c := newSharedComputer(t, usual)
 	canvas := c.editedCanvas()
+	// After this many failed attempts, the frontend waits longest before it reconnects.
+	canvas.Text(`app.api.consecutiveFailedConnects = 20, ""`)
 	instruct(t, c.agent, "user", "card", "user001", "--json") // It resets the password.
 	canvas.WaitText("You've been signed out.")
 	keep(canvas, "canvas-signed-out")
@@ -189,6 +191,9 @@ func TestCanvasSaysThatItsSessionHasEnded(t *testing.T) {
 	wait(again, "button.me")
 	canvas.BringToFront()
 	canvas.When(`!document.querySelector("#workshop").textContent.includes("signed out")`)
+	if canvas.Text(`String(app.api.socket?.readyState === WebSocket.OPEN)`) != "true" {
+		t.Error("the notice has gone, but the page can't receive results")
+	}
 	canvas.QueueByButton()
 	canvas.WaitExecutedImage("3")
 	if !holdsUnsavedText(canvas) {

@@ -112,12 +112,15 @@ export class ServerMonitor {
     const answered = reply ? reply.status < 500 && reply.status !== 404 : false; // A proxy or a standby may answer in the server's place.
     this.#handedBack = Boolean(this.#fallback && reply?.headers?.has("Comfyume-Standby"));
     if (messages !== this.#messages) return;
-    if ((answered && this.down) || Date.now() - this.#lastActive > staleSocket) {
+    const refused = [401, 403].includes(reply?.status),
+      signedInAgain = this.#signedOut && answered && !refused;
+    if ((answered && this.down) || signedInAgain || Date.now() - this.#lastActive > staleSocket) {
       this.#lastActive = Date.now();
       this.#page.reconnect();
     }
     const suspended = Date.now() - started > probeTimeout + late;
-    this.#setDown(!answered && (this.down || !suspended), [401, 403].includes(reply?.status));
+    // The notice stays until the new socket works, because the result of a job that is queued before then would be missed.
+    this.#setDown(!answered && (this.down || !suspended), refused || signedInAgain);
   }
 
   /** @param {boolean} down */

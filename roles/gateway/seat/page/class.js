@@ -56,7 +56,15 @@ const messages = new ClassMessages({
   openPage: (page) => ({ href: `workshop/${page}`, target: "_blank" }),
 });
 
-const monitor = new ServerMonitor({ probeURL: api.apiURL("/workshop/class"), reconnect: () => api.socket?.close(), changed: show });
+const monitor = new ServerMonitor({ probeURL: api.apiURL("/workshop/class"), reconnect, changed: show });
+
+/** Replaces the socket. Frontend 1.62 waits longer after each failed attempt, and results that arrive meanwhile are missed. */
+function reconnect() {
+  // A frontend without reconnectSocket retries at once, and would end up with two sockets.
+  if (!api.reconnectSocket || api.socket?.readyState !== WebSocket.CLOSED) return api.socket?.close();
+  api.socket = null;
+  api.createSocket(true); // Unlike reconnectSocket, this also removes the frontend's "Reconnecting" message.
+}
 
 /** @returns {File} The open workflow, with its unsaved changes. */
 const openWorkflow = () => new File([JSON.stringify((app.rootGraph ?? app.graph).serialize())], "Unsaved workflow.json", { type: "application/json" });
