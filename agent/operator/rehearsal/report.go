@@ -61,13 +61,15 @@ func Report(r operations.Rehearsal) status.Rehearsal {
 		}
 		if run.Result == operations.Refused || run.Result == operations.Failed {
 			line.Cure, bad = cure.MendTemplate.Say(run.Template), append(bad, run.Template)
-			line.Summary = "The job didn't produce a result."
-			if run.Result == operations.Refused {
+			line.Summary, line.Advice = "The job didn't produce a result.", "Try the template in My ComfyUI to see what is wrong, then rehearse again."
+			switch invalid := jobs.Because(jobs.WhyNaN).Say(); {
+			case run.Result == operations.Refused:
 				line.Summary = "The template couldn't be queued."
-			} else if invalid := jobs.Because(jobs.WhyNaN).Say(); strings.Contains(run.Said, invalid) {
+			case run.OutOfMemory:
+				line.Summary, line.Advice = "The GPU ran out of memory.", "Rehearse on a larger GPU, or give the template a lower resolution, fewer frames or a smaller model."
+			case strings.Contains(run.Said, invalid):
 				line.Summary = invalid
 			}
-			line.Advice = "Try the template in My ComfyUI to see what is wrong, then rehearse again."
 		}
 		if run.Flat {
 			line.Advice, flat = condition.RehearsalFlat.Advice, append(flat, run.Template)

@@ -3,7 +3,6 @@
 package browser_test
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -53,14 +52,10 @@ const (
 {"id":9,"type":"SaveVideo","inputs":[{"name":"video","type":"VIDEO","link":2}],"widgets_values":["shot","auto","auto"]}],"links":[[1,1,0,2,0,"IMAGE"],[2,2,0,9,0,"VIDEO"]]}`
 )
 
-// openPaidFilm has three shots, and one template with a paid node of this class. Sketch lacks that node, so jobs fail.
-func openPaidFilm(t *testing.T, class, template string) (*e2e.Agent, *browser.Page) {
-	browser.Require(t)
-	dir := t.TempDir()
+// sketchWithPaidNode returns the address of a ComfyUI that lists a paid node of this class. Sketch lacks that node, so its jobs fail.
+func sketchWithPaidNode(t *testing.T, class string) string {
 	comfyUI, err := sketch.New(sketch.Config{Dir: t.TempDir()})
-	if err := cmp.Or(err, os.WriteFile(filepath.Join(dir, "paid.json"), []byte(template), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	requireOK(t, err)
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -68,7 +63,15 @@ func openPaidFilm(t *testing.T, class, template string) (*e2e.Agent, *browser.Pa
 	}()
 	t.Cleanup(func() { <-stopped })
 	withPaidNode := func(info []byte) []byte { return append([]byte("{"+class), info[1:]...) }
-	a := start(t, usual, "--templates", dir, "--comfyui-url", rewritingProxy(t, comfyUI.URL(), withPaidNode, nil))
+	return rewritingProxy(t, comfyUI.URL(), withPaidNode, nil)
+}
+
+// openPaidFilm has three shots, and one template with a paid node of this class.
+func openPaidFilm(t *testing.T, class, template string) (*e2e.Agent, *browser.Page) {
+	browser.Require(t)
+	dir := t.TempDir()
+	requireOK(t, os.WriteFile(filepath.Join(dir, "paid.json"), []byte(template), 0o600))
+	a := start(t, usual, "--templates", dir, "--comfyui-url", sketchWithPaidNode(t, class))
 	e2e.Until(t, 2*time.Minute, "the template has a form", func() bool {
 		_, _, form, _ := a.Client("user001").Do("GET", "/workshop/new?template=paid.json", nil)
 		return strings.Contains(string(form), `"price"`)

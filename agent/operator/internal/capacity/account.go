@@ -37,7 +37,8 @@ type account struct {
 
 	workload   recommend.Workload
 	workloadAt int64
-	accounts   int // that were enabled then
+	accounts   int   // that were enabled then
+	rehearsed  int64 // when the last rehearsal had ended then
 	dryRun     dryRunResult
 
 	containers     containers   // the deployment that the admin named
@@ -116,7 +117,7 @@ func (c *Controller) readAccount(ctx context.Context, all bool) {
 		delete(c.attempts, readScripts)
 	}
 	if all || rentsMachines(table.Renting.Settings) {
-		if all || world.Now()-a.workloadAt >= minute || a.accounts != c.enabledAccounts() {
+		if all || world.Now()-a.workloadAt >= minute || a.accounts != c.enabledAccounts() || a.rehearsed != table.Rehearsal.Ended {
 			c.readWorkload(ctx)
 		}
 		c.try(readStock, stockInterval, func() error { return errors.Join(c.readStock(ctx, false), c.readStock(ctx, true)) })

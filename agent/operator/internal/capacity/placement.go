@@ -45,7 +45,7 @@ func (c *Controller) readWorkload(ctx context.Context) {
 	if c.Workloads == nil {
 		return
 	}
-	c.account.workloadAt, c.account.accounts = world.Now(), c.enabledAccounts()
+	c.account.workloadAt, c.account.accounts, c.account.rehearsed = world.Now(), c.enabledAccounts(), c.Operations().Rehearsal.Ended
 	if workload, err := c.Workloads.Workload(ctx); err == nil {
 		c.account.workload = workload
 	}
