@@ -1797,6 +1797,7 @@ declare namespace API {
     measured: boolean;
     short: boolean;
     unrehearsed: boolean;
+    out_of_memory_type?: string;
     balance?: Record<string, number>;
     payment?: string;
     balance_low?: boolean;

@@ -227,6 +227,8 @@ type CourseEstimate struct {
 	Short bool `json:"short"`
 	// Unrehearsed is set if it only pays for a slower type, on which no template has passed.
 	Unrehearsed bool `json:"unrehearsed"`
+	// OutOfMemoryType is the expected GPU type, if Detail says that a rehearsal showed it to be too small.
+	OutOfMemoryType string `json:"out_of_memory_type,omitempty"`
 
 	// Balance is the Verda balance with which the whole budget can be spent, and Payment says how much of it is
 	// missing. Both are empty if the balance can't be read.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -114,6 +115,9 @@ func (s *session) adviseCourse(ctx context.Context, a *rentingAdvice) error {
 	if budget, unreadable := a.unit.billedBudget(a.text["budget"], a.plan.Costs.Budget); unreadable == nil {
 		e, err = estimate(budget)
 		a.Course = e.Course
+	}
+	if a.Course != nil && a.Course.OutOfMemoryType != "" { // The estimate already has this warning.
+		a.Notes["stock"] = slices.DeleteFunc(a.Notes["stock"], func(n recommend.Note) bool { return n.OutOfMemoryType == a.Course.OutOfMemoryType })
 	}
 	if a.Days = e.Notes; e.Summary != "" {
 		a.Days = slices.Insert(a.Days, 0, "This adds "+e.Summary+".")

@@ -28,6 +28,8 @@ type Note struct {
 	Outcome bool `json:"outcome,omitempty"`
 	// PerMachine is what the time that Text mentions costs for each machine.
 	PerMachine status.Sums `json:"per_machine,omitempty"`
+	// OutOfMemoryType is set if Text says that a rehearsal showed this GPU type to be too small.
+	OutOfMemoryType string `json:"-"`
 }
 
 func note(format string, args ...any) Note { return Note{Text: fmt.Sprintf(format, args...)} }

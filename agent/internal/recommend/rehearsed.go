@@ -102,7 +102,9 @@ func (c Choice) nextNotes(next history.Offer) []Note {
 	case !next.Listed:
 		notes[0].Text += " Unless you choose a type or rehearse, this changes with stock and class size."
 	}
-	if less := c.LessMemory(next.Type); less != "" {
+	if failure := c.OutOfMemory(next.Type); failure != "" {
+		notes = append(notes, Note{Text: failure + ".", Warn: true, OutOfMemoryType: next.Type})
+	} else if less := c.LessMemory(next.Type); less != "" {
 		notes = append(notes, warning("%s.", less))
 	}
 	for _, o := range c.Workload.Rank(c.Offers, c.Settings.Spot, c.Settings.MaxMachines) {

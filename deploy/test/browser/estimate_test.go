@@ -49,6 +49,9 @@ func TestPlanMentionsAGPUThatIsTooSmallAndPaidTemplates(t *testing.T) {
 	if !strings.Contains(estimate, "Jobs for paid services hold a GPU") {
 		t.Errorf("the estimate omits the paid template: %s", estimate)
 	}
+	if dialog := board.Text(`document.querySelector("dialog[open]").textContent`); strings.Count(dialog, "ran out of memory") != 1 {
+		t.Errorf("the warning is repeated: %s", dialog)
+	}
 	look(t, board, "estimate-memory-and-paid")
 
 	press(board, "Add a machine for paid services")

@@ -63,6 +63,7 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 	}
 	if failure := choice.OutOfMemory(paid.Type); failure != "" {
 		e.Unrehearsed = false // Another rehearsal would fail too.
+		e.OutOfMemoryType = paid.Type
 		e.Detail = failure + ". " + describeLargerGPU(o, choice) + " " + e.Detail
 	}
 	e.Detail += " " + sizing.Basis()
