@@ -1,6 +1,7 @@
 package rehearsal
 
 import (
+	"encoding/json"
 	"hash/crc32"
 	"strings"
 	"sync"
@@ -38,7 +39,7 @@ func (s *Stage) templatePrompt(name string, t *templates.Template, info *workflo
 		class, _ := info.Class(n.Class)
 		for input, raw := range n.Inputs {
 			if spec, _ := class.Input(input); spec.Type == "INT" && workflow.IsSeed(input) && workflow.ParseLink(raw) == nil {
-				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(id)) >> 2)
+				n.Inputs[input] = rawjson.Encode(newSeed(spec, id))
 			}
 		}
 	}
@@ -47,6 +48,20 @@ func (s *Stage) templatePrompt(name string, t *templates.Template, info *workflo
 		return nil, operations.Refused, err.Error()
 	}
 	return graph, "", ""
+}
+
+// newSeed derives a seed from a job's ID, within the range that the input accepts.
+func newSeed(spec workflow.InputSpec, id string) int64 {
+	const maxSeed = 1<<30 - 1
+	limit := func(n *json.Number, absent int64) int64 {
+		if n == nil {
+			return absent
+		}
+		value, _ := n.Float64() // It is infinite if out of range.
+		return int64(min(max(value, 0), maxSeed))
+	}
+	low, high := limit(spec.Min, 0), limit(spec.Max, maxSeed)
+	return low + int64(crc32.ChecksumIEEE([]byte(id))>>2)%max(1, high-low+1)
 }
 
 func (s *Stage) capture(name string) status.Capture {

@@ -33,6 +33,7 @@ func TestPlanMentionsAGPUThatIsTooSmallAndPaidTemplates(t *testing.T) {
 	board.WaitText("Last rehearsal")
 	openFold(board, "Rehearsal report")
 	board.WaitText("The GPU ran out of memory.")
+	board.WaitText("template uses a paid service")
 
 	day, estimate := time.Now().AddDate(0, 0, 3).Format(time.DateOnly), ""
 	// The renting controller learns of the result in its next round.
