@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
@@ -63,7 +64,10 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 		if after.Course != nil && after.Course.BalanceLow { // She must be asked for only one amount.
 			note = after.Course.Payment
 		}
-		e.Notes = append(e.Notes, note+assumed.DescribeOwn(d.TimeZone()))
+		e.Notes = append(e.Notes, note) // Dialogs that show the payment leave out a note that equals it.
+		if own := assumed.DescribeOwn(d.TimeZone()); own != "" {
+			e.Notes = append(e.Notes, strings.TrimSpace(own))
+		}
 	}
 	if slices.ContainsFunc(t.Renting.Machines, isKept) {
 		e.Notes = append(e.Notes, "The total assumes that currently rented machines run until their time limit. The cost may be lower if one is released sooner, such as after a rehearsal.")

@@ -2,6 +2,7 @@ package capacity_test
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,5 +81,19 @@ func TestARunningRehearsalIsNotCountedAsTheCostOfNewDays(t *testing.T) {
 			t.Errorf("got %+v during a rehearsal, and %+v before it", during, alone)
 		}
 		w.wantWords(strings.Join(during.Notes, " "), "until their time limit")
+	})
+}
+
+func TestThePaymentIsANoteOfItsOwnBesideHerOwnGPU(t *testing.T) {
+	inPlannedCourse(t, plainCohort(), 60, func(d *instructor) {
+		d.mock.SetBalance(30)
+		d.mock.AddForeign("her-test", h100, 0)
+		d.pass(6)
+		day := d.plan().Days[0]
+		e := d.workshop.estimate(status.Order{Verb: status.VerbMoveDay, Name: day.Key, Until: day.Until + 60_000})
+		mentionsOwn := func(note string) bool { return strings.HasPrefix(note, "You are also paying for her-test") }
+		if !slices.Contains(e.Notes, e.Costs.Course.Payment) || !slices.ContainsFunc(e.Notes, mentionsOwn) {
+			t.Errorf("got %q beside %q", e.Notes, e.Costs.Course.Payment)
+		}
 	})
 }
