@@ -50,7 +50,8 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		}
 	case paid.Type != o.Type:
 		e.Summary = fmt.Sprintf("The budget only pays for a slower GPU, %s, with waits of %s.", gpus, waits)
-		if e.Detail, e.Unrehearsed = raise, !choice.Rehearsed(paid.Type); e.Unrehearsed {
+		// On a type that has proved too small, another rehearsal would fail too.
+		if e.Detail, e.Unrehearsed = raise, !choice.Rehearsed(paid.Type) && choice.OutOfMemory(paid.Type) == ""; e.Unrehearsed {
 			e.Detail = "You haven't rehearsed on it. " + raise
 		}
 	case machines < paid.Usual:
@@ -62,7 +63,6 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		e.Detail = fmt.Sprintf("%s will usually wait %s, on %s. ", sizing.DescribeClass(), waits, gpus) + describeMachines(o, sizing, machines, exactBudget(o.Ledger))
 	}
 	if failure := choice.OutOfMemory(paid.Type); failure != "" {
-		e.Unrehearsed = false // Another rehearsal would fail too.
 		e.OutOfMemoryType = paid.Type
 		e.Detail = failure + ". " + describeLargerGPU(o, choice) + " " + e.Detail
 	}

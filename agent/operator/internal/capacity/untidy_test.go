@@ -75,7 +75,8 @@ func TestRehearsalThatRunsOutOfMemoryGetsALargerGPU(t *testing.T) {
 				if got := d.rehearse(); !isSmall(got) {
 					t.Fatalf("%s: the rehearsal got %s", why, got)
 				}
-				if e := d.courseEstimate(); !strings.Contains(e.Detail, "“video” ran out of memory on") || !strings.Contains(e.Detail, why) || e.Unrehearsed {
+				if e := d.courseEstimate(); !strings.Contains(e.Detail, "“video” ran out of memory on") || !strings.Contains(e.Detail, why) ||
+					e.Unrehearsed || strings.Contains(e.Detail, "haven't rehearsed") {
 					t.Errorf("%s: she is told %+v", why, e)
 				}
 			}
