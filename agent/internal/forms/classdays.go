@@ -62,6 +62,9 @@ func (s *session) classEnd(in *input, start, latest int64) int64 {
 	if nextDay <= max(start+longestEvening.Milliseconds(), latest) {
 		return nextDay
 	}
+	if until < start && latest == 0 {
+		in.note(cluster.Errorf(cluster.Invalid, "The end time is before the start time. A class that ends after midnight can last up to %.0f hours.", longestEvening.Hours()))
+	}
 	return until
 }
 

@@ -52,7 +52,6 @@ func TestClassDaysKeepTheirWallClockHours(t *testing.T) {
 		{fields{"date": "2027-10-02", "last": "2027-10-03", "saturday": "true", "sunday": "true"}, []string{"Oct 1 23:00-07:00", "Oct 2 22:00-06:00"}},
 		{fields{"date": "2027-10-01", "from": "19:00", "until": "00:00"}, []string{"Oct 1 09:00-14:00"}},
 		{fields{"date": "2027-10-01", "from": "20:00", "until": "1am"}, []string{"Oct 1 10:00-15:00"}},
-		{fields{"date": "2027-10-01", "until": "5:00"}, []string{"Sep 30 23:00-19:00"}}, // ends before it starts, so the timetable refuses it
 		{fields{"date": "2027-10-02", "until": "13:00"}, []string{"Oct 1 23:00-03:00"}}, // one day, although Saturday isn't selected
 	} {
 		s, sent := sydneyCourse("", "")
@@ -113,5 +112,15 @@ func TestClassDaysSuggestOneMachineWithATargetWait(t *testing.T) {
 	}
 	if values, err := s.Open(t.Context(), request("class-days", nil)); err != nil || values.Fields["machines"] != "1" {
 		t.Errorf("got %q machines, %v; want 1", values.Fields["machines"], err)
+	}
+}
+
+func TestAMistypedEndTimeIsExplained(t *testing.T) {
+	for until, refused := range map[string]bool{"04:00": false, "05:00": true} {
+		s, _ := workshop()
+		_, err := s.Save(t.Context(), request("class-days", fields{"from": "18:00", "until": until}))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "after midnight can last up to 10 hours") {
+			t.Errorf("until %s: got %v", until, err)
+		}
 	}
 }
