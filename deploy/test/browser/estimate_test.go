@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
@@ -66,4 +67,23 @@ func TestPlanMentionsAGPUThatIsTooSmallAndPaidTemplates(t *testing.T) {
 		t.Error("the course's days were lost")
 	}
 	quiet(t, board)
+}
+
+func TestABudgetIsNotSavedInACurrencyThatAnotherTabChose(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	a, board := startWithoutGPU(t, rented.NewAccount(t))
+	turnOnRenting(t, board)
+	openBudget(board)
+	setField(board, "Budget", "100")
+	wait(board, settledForm)
+
+	admin := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	admin.JSON(t, "POST", "/api/form", map[string]any{"form": "spending", "fields": map[string]string{"currency": "AUD", "rate": "1.65", "budget": "66"}}, nil)
+	board.ClickOn("dialog[open] [data-yes]", 1)
+	board.WaitText("The currency or exchange rate was changed elsewhere.")
+	var plan status.Plan
+	if admin.JSON(t, "GET", "/api/plan", nil, &plan); plan.Costs.Budget.Amount != 40e6 {
+		t.Errorf("got the budget %+v, want 66 AUD, which is 40 EUR", plan.Costs.Budget)
+	}
 }

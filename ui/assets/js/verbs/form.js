@@ -58,11 +58,13 @@ export function reportSaved(answer, announce = toast) {
  * @param {string} [options.yes] The main button's text otherwise.
  * @param {() => unknown} [options.settled] Saving waits for this, while fields are being updated.
  * @param {boolean} [options.saveUnchanged] Saves even if nothing was edited.
+ * @param {string[]} [options.units] The fields that decide what an amount means. If they change on the server, saving is refused.
  * @param {(values: Values) => unknown} options.body Controls are filled in by their names.
  * @param {(words: string, values: Values, isEdited: boolean) => void} [options.saved] Replaces the usual confirmation.
  */
-export async function formDialog({ form, target = "", title, create, yes = "Save", settled, saveUnchanged, body, saved }) {
-  const [why, values] = await get(`api/form?${new URLSearchParams({ form, target, zone: browserZone })}`);
+export async function formDialog({ form, target = "", title, create, yes = "Save", settled, saveUnchanged, units, body, saved }) {
+  const read = () => get(`api/form?${new URLSearchParams({ form, target, zone: browserZone })}`);
+  const [why, values] = await read();
   if (why) return toast(why, { bad: true });
   if (document.querySelector(`dialog[open][data-form="${form}"]`)) return undefined; // a double click
   const box = openDialog({
@@ -72,7 +74,12 @@ export async function formDialog({ form, target = "", title, create, yes = "Save
     do: async () => {
       const seen = JSON.stringify(readFields(box));
       await settled?.();
+      const [failure, current] = units ? await read() : ["", values];
       if (!box.open) return true;
+      if (failure || units?.some((name) => ![values.fields[name], readFields(box)[name]].includes(current.fields[name]))) {
+        toast(failure || "The currency or exchange rate was changed elsewhere. Close this dialog, then open it again.", { bad: true });
+        return false;
+      }
       if (JSON.stringify(readFields(box)) !== seen) {
         toast("Other values changed with your last edit. Check them, then save again.", { bad: true });
         return false;

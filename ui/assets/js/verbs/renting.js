@@ -47,6 +47,7 @@ async function openSettings(purpose) {
     title: withDays ? "Plan the course" : "Budget and GPUs",
     yes: rent && !account.renting.on && !withDays ? "Turn on" : undefined,
     saveUnchanged: rent,
+    units: ["currency", "rate"],
     body: ({ fields }) => (form = new RentingForm(account, fields, preview, { rent, needsDays })).body,
     settled: () => form.settled,
     saved: (words) => {
