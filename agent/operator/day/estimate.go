@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
@@ -60,14 +59,11 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 	e.Forecast, e.MaxForecast, e.Added = after.Forecast, after.MaxForecast, status.Sums{}
 	e.ForecastAtMaxPrice, e.Costs = after.ForecastAtMaxPrice, &after
 	if shortfall := balanceShortfall(assumed); shortfall != "" && assumed.Settings.On {
-		note := "With this change, " + shortfall + "."
+		note := "With this change, " + shortfall + "." + assumed.DescribeOwn(d.TimeZone())
 		if after.Course != nil && after.Course.BalanceLow { // She must be asked for only one amount.
-			note = after.Course.Payment
+			note = after.Course.Payment // Dialogs that show the payment leave out a note that equals it.
 		}
-		e.Notes = append(e.Notes, note) // Dialogs that show the payment leave out a note that equals it.
-		if own := assumed.DescribeOwn(d.TimeZone()); own != "" {
-			e.Notes = append(e.Notes, strings.TrimSpace(own))
-		}
+		e.Notes = append(e.Notes, note)
 	}
 	if slices.ContainsFunc(t.Renting.Machines, isKept) {
 		e.Notes = append(e.Notes, "The total assumes that currently rented machines run until their time limit. The cost may be lower if one is released sooner, such as after a rehearsal.")

@@ -84,15 +84,15 @@ func TestARunningRehearsalIsNotCountedAsTheCostOfNewDays(t *testing.T) {
 	})
 }
 
-func TestThePaymentIsANoteOfItsOwnBesideHerOwnGPU(t *testing.T) {
+func TestThePaymentIsOneNoteThatMentionsHerOwnGPU(t *testing.T) {
 	inPlannedCourse(t, plainCohort(), 60, func(d *instructor) {
 		d.mock.SetBalance(30)
 		d.mock.AddForeign("her-test", h100, 0)
 		d.pass(6)
 		day := d.plan().Days[0]
 		e := d.workshop.estimate(status.Order{Verb: status.VerbMoveDay, Name: day.Key, Until: day.Until + 60_000})
-		mentionsOwn := func(note string) bool { return strings.HasPrefix(note, "You are also paying for her-test") }
-		if !slices.Contains(e.Notes, e.Costs.Course.Payment) || !slices.ContainsFunc(e.Notes, mentionsOwn) {
+		const own = "You are also paying for her-test"
+		if !slices.Contains(e.Notes, e.Costs.Course.Payment) || !strings.Contains(e.Costs.Course.Payment, own) || strings.Count(strings.Join(e.Notes, " "), own) != 1 {
 			t.Errorf("got %q beside %q", e.Notes, e.Costs.Course.Payment)
 		}
 	})

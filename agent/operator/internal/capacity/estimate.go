@@ -67,7 +67,9 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		e.Detail = failure + ". " + describeLargerGPU(o, choice) + " " + e.Detail
 	}
 	e.Detail += " " + sizing.Basis()
-	addPayment(e, o)
+	if addPayment(e, o); e.Payment != "" {
+		e.Payment += o.DescribeOwn(c.TimeZone())
+	}
 	if choice.Workload.HasPaidJobs() {
 		without := o
 		without.Usual = usualMachines(choice.Workload.WithoutPaidJobs().Sizing(choice.Offer(o.Type)), o.Settings)

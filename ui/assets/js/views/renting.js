@@ -39,14 +39,15 @@ function summarise({ connected, on, deployment, replicas, target_wait_seconds: w
 }
 
 /** @type {(renting: API.Renting, costs: API.Costs) => object[]} */
-const limitsOf = ({ on, containers, deployment, max_machines, max_price: price, balance, top_up }, { display }) =>
+const limitsOf = ({ on, containers, deployment, max_machines, max_price: price, balance, top_up }, { display, course }) =>
   [
     on && { name: containers || deployment ? "Containers" : "Machines", value: String(max_machines), note: "At most" },
     on && price?.hour && { name: "Highest price", value: showMoney(price.hour, price.currency, display), note: "An hour, each" },
     {
       name: "Verda balance",
       value: showSums(balance, display) || "Unknown",
-      note: top_up ? `Prepaid. Add ${showSums(top_up, display)} to cover your timetable.` : "Prepaid",
+      // The course's estimate names the amount to pay, if there is one.
+      note: top_up && !course?.payment ? `Prepaid. Add ${showSums(top_up, display)} to cover your timetable.` : "Prepaid",
     },
   ].filter(Boolean);
 
