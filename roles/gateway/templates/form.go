@@ -62,6 +62,8 @@ type Field struct {
 	rank       int    // of a prompt; see promptRank
 	paid       bool   // it is a text that reaches a paid node
 	multiline  bool
+	sample     bool // it is a prompt only because of assignSamples
+	inactive   bool // a switch turns off every node that receives it
 	inputType  string
 	options    json.RawMessage // the third element of its entry in the workflow's own linearData
 }
@@ -227,7 +229,7 @@ func readFormGraph(raw, prompt []byte, info *workflow.ObjectInfo) (_ *formGraph,
 	if g.Graph, err = workflow.ParseGraph(rawjson.Encode(nodes)); err != nil {
 		return nil, err
 	}
-	used, paidTexts := g.findConsumers(), paidnodes.Texts(g.Graph, info)
+	used, active, paidTexts := g.findConsumers(), g.Usage(g.outputs...).Nodes, paidnodes.Texts(g.Graph, info)
 	doc, _ := savedfile.Parse(raw) // saved.Controls has read it
 	for _, c := range controls {
 		if len(g.fields) == maxControls || !slices.ContainsFunc(c.Targets, func(t saved.Target) bool { return used[t.Node] }) {
@@ -237,15 +239,25 @@ func readFormGraph(raw, prompt []byte, info *workflow.ObjectInfo) (_ *formGraph,
 		if value := target.Inputs[c.Targets[0].Input]; value == nil || workflow.ParseLink(value) != nil {
 			continue // A script has removed or linked it.
 		}
-		class, _ := info.Class(target.Class)
-		spec, _ := class.Input(c.Targets[0].Input)
-		f := newField(c, target.Class, spec, target.Inputs[c.Targets[0].Input])
+		f := newField(c, target.Class, specOf(c, nodes, info), target.Inputs[c.Targets[0].Input])
 		f.innerTitle = titleOf(doc, c.Targets[0].Node)
+		f.inactive = !slices.ContainsFunc(c.Targets, func(t saved.Target) bool { return active[t.Node] })
 		f.paid = slices.ContainsFunc(f.Inputs(), func(id workflow.InputID) bool { return slices.Contains(paidTexts, id) })
 		g.fields = append(g.fields, f)
 	}
 	g.assignRoles(g.ProbeSize(info, g.outputs...))
 	return g, nil
+}
+
+// specOf returns the definition of a control's first input that has a type of its own, as a switch's doesn't.
+func specOf(c saved.Control, nodes map[string]saved.Node, info *workflow.ObjectInfo) (spec workflow.InputSpec) {
+	for _, t := range c.Targets {
+		class, _ := info.Class(nodes[t.Node].Class)
+		if spec, _ = class.Input(t.Input); spec.Type != "COMFY_MATCHTYPE_V3" {
+			break
+		}
+	}
+	return spec
 }
 
 // titleOf returns the title of a prompt's node if it is inside a subgraph, or "".

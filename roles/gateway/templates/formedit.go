@@ -80,6 +80,13 @@ func (f Form) edited(edit *classroom.TemplateForm, version cluster.Ref) Form {
 		f.OpensAsForm = edit.Opens == classroom.OpensAsForm
 	}
 	all, replaced := slices.Concat(f.Fields, f.Others), edit.Version != version
+	for i, plain := range all { // A text that was chosen as a plain setting stays one.
+		if plain.Role = ""; plain.sample && slices.ContainsFunc(edit.Fields, func(c classroom.FormField) bool {
+			return c.Widget == plain.Widget && c.Purpose == plain.purpose()
+		}) {
+			all[i] = plain
+		}
+	}
 	var fields []Field
 	for _, chosen := range edit.Fields {
 		at := findField(all, chosen.Node, chosen.Widget)

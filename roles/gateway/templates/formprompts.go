@@ -1,11 +1,14 @@
 package templates
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
@@ -14,13 +17,18 @@ var (
 	promptPart   = regexp.MustCompile(`^(text|(text|string) [ab])$`)
 	negativeName = regexp.MustCompile(`negative`)
 	notPrompt    = regexp.MustCompile(`system|regex|^(delimiter|find)$`)
+	formulaName  = regexp.MustCompile(`^(expression|f string)$`)
+	lyricsName   = regexp.MustCompile(`lyrics`)
 
 	// genericName matches the names that ComfyUI or a served form gives to any text.
 	genericName = regexp.MustCompile(`(?i)^(|value|text|string|prompt( \d+)?|CLIP Text Encode \((Positive )?Prompt\))$`)
 	mainName    = regexp.MustCompile(`(?i)^(positive |user |main )?prompt$`)
-	shotName    = regexp.MustCompile(`(?i)\b(prompt|positive|action|shot|scene|describe)\b`)
+	shotName    = regexp.MustCompile(`(?i)\b(prompt|positive|action|shot|scene|describe|description)\b`)
 	styleName   = regexp.MustCompile(`(?i)\b(style|look|trigger|prefix|suffix|template|lora|quality)s?\b`)
 )
+
+// maxSample is the length in characters above which a text is taken for instructions or data.
+const maxSample = 2000
 
 // How well a text suits a shot's description, the best first.
 const (
@@ -28,7 +36,9 @@ const (
 	rankShot
 	rankUnnamed
 	rankOther
+	rankSample
 	rankStyle
+	rankLyrics
 )
 
 func promptRank(name string) int {
@@ -69,18 +79,51 @@ func (g *formGraph) assignPrompts() {
 			}
 		}
 	}
-	var unnamed []*Field
 	for i, f := range g.fields { // Paid services have too many names for a prompt to list them.
 		if f.paid && f.Role == "" && (f.multiline || g.named(f, shotName)) && !g.named(f, notPrompt) {
 			g.fields[i].Role = RolePrompt
 		}
 	}
+	g.assignSamples()
+	g.rankPrompts()
+}
+
+// assignSamples makes a prompt of every other description that shapes the result, so that no sample is sent unseen.
+func (g *formGraph) assignSamples() {
+	for i, f := range g.fields {
+		if f.Role != "" || !f.multiline || f.inactive || strings.TrimSpace(f.Value) == "" || utf8.RuneCountInString(f.Value) > maxSample {
+			continue
+		}
+		isPositive := slices.ContainsFunc(g.consumers[f.Targets[0].Node], func(t saved.Target) bool { return t.Input != "negative" })
+		if isPositive && !g.named(f, notPrompt) && !g.named(f, formulaName) {
+			g.fields[i].Role, g.fields[i].sample = RolePrompt, true
+		}
+	}
+}
+
+// rankPrompts labels and sorts the prompts. A sample only comes first if no other prompt describes the result.
+func (g *formGraph) rankPrompts() {
+	var unnamed, samples []*Field
+	described := false
 	for i := range g.fields {
-		if f := &g.fields[i]; f.Role == RolePrompt {
-			f.Label = g.promptLabel(*f)
-			if f.rank = promptRank(f.Label); f.rank == rankUnnamed {
-				unnamed = append(unnamed, f)
-			}
+		f := &g.fields[i]
+		if f.Role != RolePrompt {
+			continue
+		}
+		f.Label = g.promptLabel(*f)
+		switch f.rank = promptRank(f.Label); {
+		case f.rank != rankMain && g.named(*f, lyricsName):
+			f.rank, f.Label = rankLyrics, cmp.Or(f.Label, "Lyrics")
+		case f.sample:
+			samples = append(samples, f)
+		case f.rank == rankUnnamed:
+			unnamed = append(unnamed, f)
+		}
+		described = described || !f.sample && !f.inactive && f.rank < rankSample
+	}
+	for _, f := range samples {
+		if described {
+			f.rank = max(f.rank, rankSample)
 		}
 	}
 	for _, f := range unnamed { // The video's prompt precedes that of a still that it starts from, or of a refiner.
@@ -136,7 +179,7 @@ func (f Form) withPromptFirst() Form {
 	if f.Source != FormSaved {
 		return f
 	}
-	isPrompt := func(f Field) bool { return f.Role == RolePrompt && f.rank != rankStyle }
+	isPrompt := func(f Field) bool { return f.Role == RolePrompt && f.rank < rankSample }
 	if at := slices.IndexFunc(f.Others, isPrompt); at >= 0 && !slices.ContainsFunc(f.Fields, isPrompt) && slices.ContainsFunc(f.Fields, func(f Field) bool { return f.rank == rankStyle }) {
 		f.Fields = append(f.Fields, f.Others[at])
 		f.Others = slices.Delete(f.Others, at, at+1)

@@ -226,7 +226,7 @@ func (g *formGraph) assignUntraced(traced workflow.Size) {
 
 // assignSeeds prefers the seed of the first pass, but any seed gives a new result.
 func (g *formGraph) assignSeeds() {
-	seeds, found := g.unassigned(seedName), false
+	seeds, found := slices.DeleteFunc(g.unassigned(seedName), func(f *Field) bool { return f.inactive }), false
 	for _, f := range seeds[:min(len(seeds), maxSeeds)] {
 		if len(seeds) > 1 && g.affects(*f, func(facts workflow.Facts) any { return append(facts.Seeds, "")[0] }) {
 			f.Role, found = RoleSeed, true
@@ -237,11 +237,12 @@ func (g *formGraph) assignSeeds() {
 	}
 }
 
-// derived returns the fields of a template that has no form of its own.
+// derived returns the fields of a template that has no form of its own. It leaves out those that have no effect,
+// apart from files: ComfyUI refuses a job if one is missing, even on a branch that is switched off.
 func (g *formGraph) derived() (fields []Field) {
 	for _, role := range derivedRoles {
 		for _, f := range g.fields {
-			if f.Role == role {
+			if f.Role == role && (!f.inactive || f.Kind.IsFile()) {
 				fields = append(fields, f)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
@@ -13,6 +14,10 @@ import (
 const roleClasses = `{
 "PrimitiveString":{"input":{"required":{"value":["STRING"]}}},
 "StringConcatenate":{"input":{"required":{"string_a":["STRING"],"string_b":["STRING"],"delimiter":["STRING"]}}},
+"Multiline":{"input":{"required":{"value":["STRING",{"multiline":true}]}}},
+"Song":{"input":{"required":{"caption":["STRING",{"multiline":true}],"lyrics":["STRING",{"multiline":true}]}}},
+"ComfySwitchNode":{"input":{"required":{"switch":["BOOLEAN"],"on_true":["COMFY_MATCHTYPE_V3"],"on_false":["COMFY_MATCHTYPE_V3"]}}},
+"References":{"input":{"required":{"ref_image":["IMAGE"]}}},
 "Rewrite":{"input":{"required":{"source":["STRING"]}}},
 "ConditioningConcat":{"input":{"required":{"conditioning_to":["CONDITIONING"],"conditioning_from":["CONDITIONING"]}}},
 "CreateVideo":{"input":{"required":{"images":["IMAGE"],"fps":["FLOAT"]}}},
@@ -44,13 +49,18 @@ func flowOf(extra string, nodes []string) string {
 	return `{"nodes":[` + strings.Join(list, ",") + `],"links":[` + strings.Join(links, ",") + `],"extra":{` + extra + `}}`
 }
 
-func rolesOf(t *testing.T, flow string, describe func(templates.Field) string) (described []string) {
+func roleInfo(t *testing.T) *workflow.ObjectInfo {
 	t.Helper()
 	info, err := workflow.ParseObjectInfo([]byte(roleClasses + formClasses[1:]))
 	if err != nil {
 		t.Fatal(err)
 	}
-	form, err := templates.FormOf([]byte(flow), info)
+	return info
+}
+
+func rolesOf(t *testing.T, flow string, describe func(templates.Field) string) (described []string) {
+	t.Helper()
+	form, err := templates.FormOf([]byte(flow), roleInfo(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,6 +165,83 @@ func TestFirstAndLastFramesAreReadFromTheGraph(t *testing.T) {
 			if slices.Sort(got); strings.Join(got, ", ") != c.want {
 				t.Errorf("%q: got %q, want %q", nodes, got, c.want)
 			}
+		}
+	}
+}
+
+func TestNoSampleTextIsHidden(t *testing.T) {
+	// beside gives a second text to a node that no fact is read from.
+	beside := func(text string) []string {
+		return []string{`1 Multiline ` + text, `2 Rewrite "" source<1`, `4 CLIPTextEncode "rain"`, `8 KSampler 1 "fixed" 8 positive<4 latent_image<2`}
+	}
+	for _, c := range []struct {
+		nodes []string
+		want  string
+	}{
+		{[]string{`4 Song "pop" "la"`, `8 KSampler 1 "fixed" 8 positive<4`}, "Caption=pop, Lyrics=la"},
+		{[]string{`1 Multiline "house" #User input`, `2 Rewrite "" source<1`, `4 CLIPTextEncode "" text<2`, `8 KSampler 1 "fixed" 8 positive<4`}, "Prompt=house"},
+		{beside(`"dance" #Pose prompt`), "Prompt=rain, Pose prompt=dance"},
+		{beside(`"" #Pose`), "Prompt=rain"},
+		{beside(`"obey" #System prompt`), "Prompt=rain"},
+		{beside(`"a*2" #Expression`), "Prompt=rain"},
+		{beside(`"` + strings.Repeat("a", 2001) + `"`), "Prompt=rain"},
+	} {
+		flow := flowOf("", append(c.nodes, `9 SaveVideo "mp4" video<8`))
+		if got := strings.Join(rolesOf(t, flow, describePrompt), ", "); got != c.want {
+			t.Errorf("%.80q: got %q, want %q", c.nodes, got, c.want)
+		}
+	}
+}
+
+// switched has a size and a seed that only count while its switch is on.
+func switched(on bool) string {
+	return flowOf("", []string{
+		`1 ToVideo 64 64 49`, `2 KSampler 1 "fixed" 8 latent_image<1`, `3 Song "pop" "la"`,
+		fmt.Sprintf(`4 ComfySwitchNode %t on_true<2 on_false<3`, on), `8 KSampler 2 "fixed" 8 positive<3 latent_image<4`, `9 SaveVideo "mp4" video<8`,
+	})
+}
+
+func describeField(f templates.Field) string { return fmt.Sprint(f.Node, " ", f.Label, " ", f.Role) }
+
+func TestFieldsThatAreSwitchedOffAreLeftOut(t *testing.T) {
+	if got := strings.Join(rolesOf(t, switched(false), describeField), ", "); got != "3 Caption prompt, 3 Lyrics prompt, 8 Seed seed" {
+		t.Errorf("with the switch off: %s", got)
+	}
+	if got := rolesOf(t, switched(true), describeField); !slices.Contains(got, "1 Width width") {
+		t.Errorf("with the switch on: %q", got)
+	}
+}
+
+func TestFormEditedInAnEarlierReleaseIsUnchanged(t *testing.T) {
+	flow := strings.Replace(switched(false), `"type":"Song","title":""`, `"type":"Song","title":"Song"`, 1)
+	l := newLibrary(t, map[string]string{"shot.json": flow})
+	set := l.do(&classroom.SetTemplateForm{Name: "shot", Form: classroom.TemplateForm{
+		Version: l.live.Refresh().ByName["shot.json"].Version(),
+		Fields: []classroom.FormField{
+			{Node: "3", Widget: "caption", Label: "Genre", Purpose: "text Song"},
+			{Node: "1", Widget: "width", Label: "Width", Purpose: "integer width"},
+		},
+	}})
+	replaced := l.do(put("shot", strings.Replace(flow, "pop", "jazz", 1), true))
+	for _, set := range []*templates.Set{set, replaced} {
+		form, err := set.Form("shot.json", roleInfo(t))
+		if err != nil || len(form.Fields) != 2 || describeField(form.Fields[0]) != "3 Genre " || describeField(form.Fields[1]) != "1 Width width" {
+			t.Errorf("got %+v, %v", form.Fields, err)
+		}
+	}
+}
+
+func TestReferenceIsNotDescribedLikeAStartImage(t *testing.T) {
+	for node, want := range map[string]string{
+		`7 ToVideo 64 64 49 start_image<1`: "Video from an image",
+		`7 References ref_image<1`:         "Video from a reference image",
+	} {
+		set, err := templates.Single([]byte(flowOf("", []string{`1 LoadImage "a"`, node, `9 SaveVideo "mp4" video<7`})))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := set.Purpose(nil, templates.SingleName, roleInfo(t)); got != want {
+			t.Errorf("%s: got %q, want %q", node, got, want)
 		}
 	}
 }

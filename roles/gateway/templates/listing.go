@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
 // Title returns the instructor's title for a template, or else DefaultTitle.
@@ -94,24 +95,40 @@ var fastModel = regexp.MustCompile(`(?i)(^|[^a-z])(distilled|turbo|schnell)([^a-
 var takesText = regexp.MustCompile(`(?i)text|prompt|^Sketch(Image|Video|FirstStage)$`)
 
 // Purpose returns the instructor's description of what a template is for, or else one such as "Video from an image".
-func (t *Template) Purpose(listings []classroom.Listing, name string) string {
-	if own := classroom.FindListing(listings, name).Purpose; own != "" || t.Makes() == "" {
+// The template must be in ByName.
+func (t *Set) Purpose(listings []classroom.Listing, name string, info *workflow.ObjectInfo) string {
+	template := t.ByName[name+".json"]
+	if own := classroom.FindListing(listings, name).Purpose; own != "" || template.Makes() == "" {
 		return own
 	}
+	image := "an image"
+	if template.Makes() == MakesVideo && template.needs.loads(MakesImage) && info != nil {
+		if form, err := t.Form(name+".json", info); err == nil && form.takesOnlyReferences() {
+			image = "a reference image"
+		}
+	}
 	var sources []string
-	for _, input := range [][2]string{{MakesVideo, "footage"}, {MakesImage, "an image"}, {MakesAudio, "audio"}} {
-		if t.needs.loads(input[0]) {
+	for _, input := range [][2]string{{MakesVideo, "footage"}, {MakesImage, image}, {MakesAudio, "audio"}} {
+		if template.needs.loads(input[0]) {
 			sources = append(sources, input[1])
 		}
 	}
-	if len(sources) == 0 && !slices.ContainsFunc(t.needs.classes, takesText.MatchString) {
+	if len(sources) == 0 && !slices.ContainsFunc(template.needs.classes, takesText.MatchString) {
 		return ""
 	} else if len(sources) == 0 {
 		sources = []string{"text"}
 	}
-	purpose := capitalise(t.Makes()) + " from " + english.WordSeries(sources, "and")
+	purpose := capitalise(template.Makes()) + " from " + english.WordSeries(sources, "and")
 	if fastModel.MatchString(name) {
 		purpose += " (fast)"
 	}
 	return purpose
+}
+
+// takesOnlyReferences reports whether a workflow takes images, but none as its first or last frame.
+func (f Form) takesOnlyReferences() bool {
+	has := func(role FieldRole) bool {
+		return slices.ContainsFunc(slices.Concat(f.Fields, f.Others), func(field Field) bool { return field.Role == role })
+	}
+	return has(RoleImage) && !has(RoleStartImage) && !has(RoleEndImage)
 }

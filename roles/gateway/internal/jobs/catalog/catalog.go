@@ -43,7 +43,7 @@ func (cat *Catalog) Statuses() []templates.Status {
 			all[i].Thumbnail, all[i].Rehearsal = t.Thumbnail(listings, s.Name), t.Result(listings, s.Name)
 			all[i].Changed, all[i].Version = t.ModTime.UnixMilli(), t.Version()
 			all[i].Paid, all[i].PaidOnly = callsPaidService(t, cat.Known.Info())
-			all[i].Purpose, all[i].Capture = t.Purpose(listings, s.Name), cat.captureState(t, s, classroom.FindListing(listings, s.Name).Capture)
+			all[i].Purpose, all[i].Capture = set.Purpose(listings, s.Name, cat.Known.Info()), cat.captureState(t, s, classroom.FindListing(listings, s.Name).Capture)
 			if c := all[i].Capture; c.Packs && c.Missing() && all[i].Rehearsal == operations.Passed {
 				all[i].Rehearsal = "" // An earlier release rehearsed an inexact prompt.
 			}
