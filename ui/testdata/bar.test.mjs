@@ -33,20 +33,28 @@ const { BarState } = await desk("film/bar-state");
 const { listInputsFor, queueBar, queueListed } = await desk("film/bar-queue");
 const { Drafts } = await desk("film/drafts");
 const { Workflows } = await desk("film/workflows");
+const { origins } = await desk("film/sources");
 const { findShot, load, onChange, state } = await desk("film/state");
 const { inputOf, lastFrame } = await desk("form/input-picker");
 const { changesOf } = await desk("form/take-plan");
 
-let bar;
+let bar, notice;
 onChange(() => bar?.followFilm());
 
 async function loadPage(film) {
   bar = undefined;
+  origins.clear();
   location.search = `?film=${film}`;
   await load();
   const workflows = new Workflows(new Drafts("ann"), []);
   await workflows.readTemplates();
-  bar = new BarState(workflows, { render() {}, notify: (notice) => assert.ok(!notice?.retry, notice?.message) });
+  bar = new BarState(workflows, {
+    render() {},
+    notify(latest) {
+      notice = latest?.message;
+      assert.ok(!latest?.retry, notice);
+    },
+  });
   await bar.open();
 }
 
@@ -186,6 +194,74 @@ test("a continued take keeps its texts apart, even if only its style was changed
   driver.set("style", "Teal");
   await driver.continue((await driver.queue())[0]);
   assert.deepEqual([bar.prompt, driver.shown().style], [keeper.action, "Teal"]);
+});
+
+/** @type {(title: string, model: string, files?: object) => object} */
+const classTemplate = (title, model, files) => ({
+  file: `${title}.json`,
+  title,
+  model,
+  values: { action: "A sample", width: 384, height: 216, frames: 48, seed: "1", ...files },
+});
+const [fromText, fromImage, fromReference, fromBoth, otherFromImage] = [
+  classTemplate("LTX text", "ltx"),
+  classTemplate("LTX image", "ltx", { start: "picture-1.png" }),
+  classTemplate("H3 reference", "h3", { reference: "picture-2.png" }),
+  classTemplate("LTX image and reference", "ltx", { start: "picture-1.png", reference: "picture-2.png" }),
+  classTemplate("Wan image", "wan", { start: "picture-1.png" }),
+];
+
+/** Uses each of the class's templates in turn, and then continues a take of the first. */
+async function continueAmong(...templates) {
+  start();
+  gateway.added = templates;
+  const { film, shots } = gateway.addFilm("16:9", ["Boats", "Gulls"]);
+  await loadPage(film);
+  await bar.open(shots[0]);
+  await driver.choose(templates[0].title);
+  const [take] = await driver.queue();
+  for (const { title } of templates) await driver.choose(title);
+  await driver.continue(take);
+  const { workflow, start: first, reference } = driver.shown();
+  return { film, shots, outcome: [workflow, first, reference, notice] };
+}
+
+test("Continue starts on the frame with the take's model, or else names the workflow", async () => {
+  const named = (title) => `This take's workflow has no start image, so the new shot uses ${title}.`;
+  for (const [templates, outcome] of [
+    [
+      [fromText, fromImage, otherFromImage, fromBoth, fromReference],
+      ["LTX image", "a take", undefined, undefined],
+    ],
+    [
+      [fromText, otherFromImage, fromBoth, fromReference],
+      ["Wan image", "a take", undefined, named("Wan image")],
+    ],
+    [
+      [fromText, fromBoth, fromReference],
+      ["LTX image and reference", "a take", "picture-2.png", undefined],
+    ],
+    [
+      [fromReference, fromImage],
+      ["LTX image", "a take", undefined, named("LTX image")],
+    ],
+    [[fromReference], ["H3 reference", undefined, "picture-2.png", "No workflow takes a start image yet. Ask your instructor to add one."]],
+  ])
+    assert.deepEqual((await continueAmong(...templates)).outcome, outcome);
+});
+
+test("a frame outlasts workflows without a start image, and stays in its shot", async () => {
+  const { film, shots } = await continueAmong(fromText, fromImage, fromReference);
+  await driver.choose("H3 reference");
+  assert.equal(driver.shown().reference, "picture-2.png");
+  await loadPage(film);
+  await driver.choose("LTX text");
+  await driver.queueList();
+  await driver.choose("LTX image");
+  assert.equal(driver.shown().start, "a take");
+  await bar.open(shots[1]);
+  await driver.choose("LTX image");
+  assert.equal(driver.shown().start, "picture-1.png");
 });
 
 test("resetting the size to the workflow's own doesn't reshape other workflows", async () => {

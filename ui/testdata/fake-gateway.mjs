@@ -40,6 +40,8 @@ export class FakeGateway {
   fails = false;
   /** The ID of the class templates' only node. */
   templateNode = "1";
+  /** @type {{file: string, title: string, model?: string, values: object}[]} Further class templates, which are listed first. */
+  added = [];
   #count = 0;
 
   save(name, values) {
@@ -64,7 +66,19 @@ export class FakeGateway {
     return { ...this.films[id], other_shots: Object.fromEntries(others.flatMap((film) => film.shots.map((shot) => [shot.id, film.id]))) };
   }
 
+  #templates() {
+    const added = this.added.map(({ values, ...template }) => {
+      const files = Object.keys(values)
+        .map((name) => definitions[name])
+        .filter(({ kind }) => kind === "image");
+      return { ...template, makes: "video", inputs: files.map(({ kind }) => kind), roles: files.map(({ role }) => role) };
+    });
+    return [...added, ...templates];
+  }
+
   #source({ template, take, job }) {
+    const added = this.added.find(({ file }) => file === template);
+    if (added) return { template, title: added.title, model: added.model, values: added.values };
     if (template)
       return { template, title: template.replace(/^workflows\/|\.json$/g, ""), values: stock[template], ...this.saved[template] };
     return { ...this.jobs.find((one) => one.id === job || (take && one.take === take)), title: take ?? "The failed job" };
@@ -84,7 +98,17 @@ export class FakeGateway {
   /** A job ends at once. */
   #run(source, values, shot, isDraft, latentsOf) {
     const id = `job-${++this.#count}`,
-      job = { id, template: source.template, version: source.version, filled: source.filled, values, shot, isDraft, latentsOf };
+      job = {
+        id,
+        template: source.template,
+        version: source.version,
+        model: source.model,
+        filled: source.filled,
+        values,
+        shot,
+        isDraft,
+        latentsOf,
+      };
     this.jobs.push(job);
     if (values.start?.replace(" cropped frame 1", "") === corruptPicture || this.fails)
       return void this.failures.unshift({ prompt_id: id, workflow_id: shot, from_saved: Boolean(job.version), batch: source.batch });
@@ -100,7 +124,8 @@ export class FakeGateway {
         final_of: latentsOf,
         kind: values.frames ? "film" : "picture",
       },
-      template: templates.find(({ file }) => file === job.template)?.title ?? job.template.replace(".json", ""),
+      model: job.model,
+      template: this.#templates().find(({ file }) => file === job.template)?.title ?? job.template.replace(".json", ""),
       prompt: [values.style, values.action].filter(Boolean).join(", "),
       file: { type: "output", filename: `${id}.${values.frames ? "mp4" : "png"}` },
     });
@@ -150,7 +175,7 @@ export class FakeGateway {
       "failures/dismiss": () => this.dismiss(request.ids),
       dailies: () => ({ dailies: [] }),
       uploads: () => ({ files: [...pictures, corruptPicture].map(upload) }),
-      "new/templates": () => ({ templates }),
+      "new/templates": () => ({ templates: this.#templates() }),
       new: () => (request ? this.#queue(request) : this.#form(query)),
       frames: () => ({ value: request.take ? `Take ${request.take} frame.png` : request.upload.replace(".png", " cropped frame 1.png") }),
       "/view": () => ({ frames: 9, width: 384, height: 216 }),

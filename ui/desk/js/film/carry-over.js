@@ -12,6 +12,8 @@ import { isFormatField, ownFile, ownSeconds, promptFieldOf } from "../form/take-
  * @property {string} [template] The file of their workflow; see sources.js.
  * @property {string} [makes]
  * @property {string[]} [inputs] The kinds of file that it takes.
+ * @property {string[]} [roles] Of the files that it needs.
+ * @property {string} [model]
  * @property {string} [format] The film's at the time.
  * @property {Record<string, string>} [replaced] The workflow's own values, by what replaced them.
  * @property {string} [version] Of the workflow, if replaced is unknown.
@@ -19,7 +21,7 @@ import { isFormatField, ownFile, ownSeconds, promptFieldOf } from "../form/take-
 
 /** @typedef {Overrides & Context} Stored */
 
-const startSlot = "image start_image 0";
+export const startSlot = "image start_image 0";
 
 /** @type {<T>(object: Record<string, T> | undefined, keeps: (key: string, value: T) => unknown) => Record<string, T>} */
 const filterEntries = (object, keeps) => Object.fromEntries(Object.entries(object ?? {}).filter(([key, value]) => keeps(key, value)));
@@ -45,7 +47,10 @@ export const toStored = (form, overrides, film) => ({
   ...overrides,
   template: form.entry.file,
   makes: form.entry.makes,
+  files: filterEntries(overrides.files, (slot) => form.files.some((field) => field.slot === slot)),
   inputs: form.files.map(({ kind }) => kind),
+  roles: form.files.filter(({ optional }) => !optional).map(({ role = "" }) => role),
+  model: form.response.model,
   format: JSON.stringify(film),
   replaced: filterEntries(ownValues(form), (key) => key in overrides || key in overrides.values || key in overrides.files),
 });
@@ -85,7 +90,7 @@ export const forAnotherWorkflow = (stored) => ({
 
 /**
  * Returns the latest of each choice. A saved workflow keeps its own length and references, unless they were changed on
- * that workflow. The size of a still doesn't decide that of a video.
+ * that workflow. The size of a still doesn't decide that of a video. A workflow without a start image passes it on to the next.
  * @param {Form} form
  * @param {Stored[]} history Oldest first. Only the last one supplies files to another workflow.
  * @param {Format} film
@@ -113,7 +118,7 @@ export function carryOver(form, history, film) {
       custom: own === alike.at(-1) ? own?.custom : undefined,
       seconds: form.isPersonal ? own?.seconds : latest(all, "seconds"),
     },
-    { values: own?.values, files: Object.fromEntries(files) },
+    { values: own?.values, files: { [startSlot]: all.at(-1)?.files?.[startSlot], ...Object.fromEntries(files) } },
   );
 }
 

@@ -31,7 +31,9 @@ export function addSummaries(saved) {
     one.summary = summaries.get(key);
     if (one.summary?.gpu_ms) return;
     const { response, entry } = await readWorkflow(one.file),
-      source = entry.inputs?.includes("video") ? "footage" : entry.inputs?.includes("image") ? "an image" : "text";
+      isReference = entry.makes === "video" && entry.roles?.includes("image") && !entry.roles.includes("start_image"),
+      image = isReference ? "a reference image" : "an image",
+      source = entry.inputs?.includes("video") ? "footage" : entry.inputs?.includes("image") ? image : "text";
     one.summary = {
       makes: entry.makes,
       purpose: entry.makes && `${upper(entry.makes)} from ${source}`,

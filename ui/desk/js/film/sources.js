@@ -2,7 +2,7 @@
 import { isSeed } from "../form/form-model.js";
 import { getLatest } from "../parts/changes.js";
 
-/** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, paid?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
+/** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, paid?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], roles?: string[], model?: string, declined?: string}} Template */
 
 /**
  * @typedef {object} Loaded
@@ -10,6 +10,8 @@ import { getLatest } from "../parts/changes.js";
  * @property {any} response To GET new.
  * @property {Template} entry
  */
+
+const fileKinds = ["image", "video", "audio"];
 
 /** @type {(take: any) => string} */
 export const fileOfTake = (take) => `takes/${take.id}`;
@@ -23,9 +25,11 @@ export const isOwn = (file) => isSaved(file) || Boolean(file?.startsWith("takes/
 /** @type {(source: any, file?: string) => Promise<Loaded>} */
 async function readSource(source, file) {
   const response = await getLatest(`new?${new URLSearchParams(source)}`),
-    { title, makes, fields, others } = response,
-    inputs = [...fields, ...others].filter(({ unused }) => !unused).map(({ kind }) => kind);
-  return { source, response, entry: { file, title: source.take ? `Same as ${title}` : title, makes, inputs } };
+    { title, makes, model, fields, others } = response,
+    files = [...fields, ...others].filter((field) => fileKinds.includes(field.kind) && !field.unused),
+    inputs = files.map(({ kind }) => kind),
+    roles = files.filter(({ optional }) => !optional).map(({ role = "" }) => role);
+  return { source, response, entry: { file, title: source.take ? `Same as ${title}` : title, makes, model, inputs, roles } };
 }
 
 /** @type {(file: string) => Promise<Loaded>} A workflow that is gone is declined, so that no other is used in its place. */
@@ -43,7 +47,7 @@ const outlineOf = ({ fields = [], others = [] }) =>
   JSON.stringify(
     [...fields, ...others].map((/** @type {any} */ field) => {
       const { node, widget, kind, label, listed, listed_label: listedLabel, value } = field;
-      return [node, widget, label, listed, listedLabel, isSeed(field) || ["image", "video", "audio"].includes(kind) || value];
+      return [node, widget, label, listed, listedLabel, isSeed(field) || fileKinds.includes(kind) || value];
     }),
   );
 
@@ -63,9 +67,8 @@ export function readAhead(likely) {
   return (file) => started.get(file) ?? readWorkflow(file);
 }
 
-/** @type {(loaded: Loaded) => boolean} */
-const takesStartImage = ({ response: { fields, others } }) =>
-  [...fields, ...others].some(({ role, unused }) => role === "start_image" && !unused);
+/** @type {(template: Template) => boolean} Reports whether a workflow can make a video that starts on a frame. */
+const canContinue = ({ makes, roles = [] }) => makes === "video" && roles.includes("start_image");
 
 /** @type {(take: Loaded, origin: Loaded) => any[]} The further settings in which a take differs from its workflow, apart from seeds and rates. */
 const changedSettings = (take, origin) =>
@@ -98,7 +101,7 @@ export async function readEarlier({ take, job }, isOffered, read = readWorkflow)
     same,
     current: isCurrent ? origin : undefined,
     origin: origin?.response.gone ? undefined : origin,
-    next: [same, earlier].find(takesStartImage),
+    next: [same, earlier].find(({ entry }) => canContinue(entry)),
     isStock: isCurrent && !version && !changed.length,
   };
 }
@@ -136,6 +139,18 @@ export function fullFields(loaded, origin) {
 export function templateFor(templates, kind, makes) {
   const usable = templates.filter((template) => template && !template.declined && template.inputs?.includes(kind));
   return usable.find((template) => template.makes === makes) ?? usable[0];
+}
+
+/**
+ * Returns the workflow that continues from a frame. It prefers one that needs no other file, and then one with the same model.
+ * @param {Template[]} templates In order of preference.
+ * @param {string} [model] The one that made the frame.
+ */
+export function templateForFrame(templates, model) {
+  const usable = templates.filter((template) => template && !template.declined && canContinue(template)),
+    simple = usable.filter(({ roles }) => roles.every((role) => role === "start_image")),
+    candidates = simple.length ? simple : usable;
+  return candidates.find((template) => model && template.model === model) ?? candidates[0];
 }
 
 /** @type {(templates: Template[]) => Template | undefined} The first, unless it takes no prompt and another needs nothing else. */

@@ -23,6 +23,8 @@ type listedTemplate struct {
 	Purpose   string                `json:"purpose"`
 	GPUTime   int64                 `json:"gpu_ms"` // of a typical take; 0 if unknown
 	Inputs    []templates.FieldKind `json:"inputs"` // the kind of each file that its form takes
+	Roles     []templates.FieldRole `json:"roles"`  // of those that aren't optional
+	Model     string                `json:"model"`
 	Default   bool                  `json:"default"`
 	Declined  string                `json:"declined"`
 	Open      string                `json:"open"`
@@ -63,19 +65,22 @@ func (s *Service) List(c *web.Call) {
 			src.addPaidTexts()
 		}
 		t := listedTemplate{
-			File: status.Name + ".json", Title: status.Title, Makes: status.Makes, Inputs: []templates.FieldKind{},
+			File: status.Name + ".json", Title: status.Title, Makes: status.Makes, Inputs: []templates.FieldKind{}, Roles: []templates.FieldRole{},
 			Thumbnail: "../api/workflow_templates/" + templates.Pack + "/" + url.PathEscape(status.Name) + ".jpg",
 			Default:   status.Default, Declined: src.declined, Open: src.open, Paid: status.Paid, ready: status.Ready,
 		}
 		file := s.Catalog.Templates.Now().ByName[t.File]
 		t.HasThumbnail = status.Thumbnail != "" || file != nil && file.Preview() != nil
 		if t.Purpose = status.Purpose; src.declined == "" {
-			t.GPUTime = s.gpuTime(src, src.graph)
+			t.GPUTime, t.Model = s.gpuTime(src, src.graph), src.graph.MainModel()
 			src.markUnusedFiles()
 		}
 		for _, f := range src.allFields() {
-			if f.Kind.IsFile() && !f.Unused {
-				t.Inputs = append(t.Inputs, f.Kind)
+			if !f.Kind.IsFile() || f.Unused {
+				continue
+			}
+			if t.Inputs = append(t.Inputs, f.Kind); !f.Optional {
+				t.Roles = append(t.Roles, f.Role)
 			}
 		}
 		list = append(list, t)
