@@ -115,7 +115,12 @@ func (t *tracer) measure(n *Node, latent bool) dimensions {
 	}
 	if input, ok := lengthChanging[n.ClassType]; ok {
 		d := t.dimensionsAt(n, input)
-		d.frames = 0
+		skipped := t.numberAt(n, "batch_index")
+		if rest := d.frames - skipped; n.ClassType == "ImageFromBatch" && skipped > 0 && rest > 1 && rest <= t.numberAt(n, "length") {
+			d.frames = rest // It only removes the opening.
+		} else {
+			d.frames = 0
+		}
 		return d
 	}
 	switch n.ClassType {

@@ -8,7 +8,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// WithFlatIDs renames the nodes that came from subgraphs, such as 92:116 to 92_116, also in the record of a cut.
+// WithFlatIDs renames the nodes that came from subgraphs, such as 92:116 to 92_116, also in the records of old links.
 // ComfyUI's page renames them when it opens a prompt, and a node pack that then looks up its node's values by ID
 // finds none. That silently drops the rows of rgthree's Power Lora Loader.
 func WithFlatIDs(prompt []byte) []byte {
@@ -35,10 +35,11 @@ func WithFlatIDs(prompt []byte) []byte {
 		}
 	}
 	for i, node := range e.Object {
-		e.Object[i].Value = editNode(node.Value, func(inputs, moved *rawjson.Object) {
+		e.Object[i].Value = editNode(node.Value, movedKey, func(inputs, moved *rawjson.Object) {
 			relink(*inputs)
 			relink(*moved)
 		})
+		e.Object[i].Value = editNode(e.Object[i].Value, startKey, func(_, replaced *rawjson.Object) { relink(*replaced) })
 	}
 	return e.Bytes()
 }

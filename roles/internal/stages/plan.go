@@ -16,6 +16,11 @@ type plan struct {
 	last    *workflow.Node  // its outputs are the second stage's
 	preview []workflow.Link // what a draft decodes in place of each of last's outputs
 	save    *workflow.Node
+
+	// These are nil unless the stages are LTX's.
+	upscaler *workflow.Node
+	sound    *workflow.Node    // the empty latent
+	joins    [2]*workflow.Node // combine each stage's picture and sound
 }
 
 // videoCombine is the Save node of the VideoHelperSuite pack.
@@ -39,6 +44,25 @@ func planOf(prompt []byte) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !HasStart(prompt) {
+		return findStages(g)
+	}
+	own, err := workflow.ParseGraph(undo(prompt, startKey, isStartNode))
+	if err != nil {
+		return nil, err
+	}
+	p, err := findStages(own) // A start changes neither stage's ends.
+	if err != nil {
+		return nil, err
+	}
+	p.Graph = g
+	for _, n := range []**workflow.Node{&p.split, &p.last, &p.save} {
+		*n, _ = g.Node((*n).ID)
+	}
+	return p, nil
+}
+
+func findStages(g *workflow.Graph) (*plan, error) {
 	p := &plan{Graph: g}
 	upscalers := p.matching(func(n *workflow.Node) bool { return is(n, "LTXVLatentUpsampler", "SketchSecondStage") })
 	savers := p.matching(saves)
@@ -126,6 +150,7 @@ func (p *plan) findLTXStages(upscaler *workflow.Node) error {
 		}
 	}
 	p.preview = []workflow.Link{picture, sound}
+	p.upscaler, p.sound, p.joins = upscaler, p.input(start, "audio_latent"), [2]*workflow.Node{start, joined}
 	return nil
 }
 
