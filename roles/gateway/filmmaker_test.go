@@ -26,14 +26,21 @@ import (
 
 const filmmakerFrames = 9
 
-// TestFilmmakerGetsTheVersionsThatTheyChose plays the seeds in COMFYUME_TEST_SEEDS, such as 1-200.
-func TestFilmmakerGetsTheVersionsThatTheyChose(t *testing.T) {
+// filmmakerSeeds returns the seeds in COMFYUME_TEST_SEEDS, such as 1-200, or else the usual ones.
+func filmmakerSeeds(t *testing.T, usual string) (seeds []uint64) {
 	var first, last uint64
-	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), "1-8"), "%d-%d", &first, &last); err != nil {
+	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), usual), "%d-%d", &first, &last); err != nil {
 		t.Fatalf("COMFYUME_TEST_SEEDS must be a range, such as 1-200: %v", err)
 	}
-	video := filmmakerVideo(t)
 	for seed := first; seed <= last; seed++ {
+		seeds = append(seeds, seed)
+	}
+	return seeds
+}
+
+func TestFilmmakerGetsTheVersionsThatTheyChose(t *testing.T) {
+	video := filmmakerVideo(t)
+	for _, seed := range filmmakerSeeds(t, "1-8") {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			newFilmmaker(t, video, options{}).play(rand.New(rand.NewPCG(seed, 0)))
@@ -68,6 +75,7 @@ type filmmaker struct {
 	chosen   []*madeTake         // in the film's order
 	trims    map[string]float64  // out points by shot
 	rendered []string            // the clips of the last render
+	ltx      *madeTake           // if set, every shot uses its workflow instead of sketch's
 }
 
 func newFilmmaker(t *testing.T, video []byte, o options) *filmmaker {
@@ -76,7 +84,7 @@ func newFilmmaker(t *testing.T, video []byte, o options) *filmmaker {
 		t.Fatal(err)
 	}
 	o.caps, o.visited, o.templates = abilities(), true, "templates/workflows"
-	o.caps.ObjectInfo, o.caps.Workspaces = info.Marshal(), true
+	o.caps.ObjectInfo, o.caps.Workspaces = withLTX(t, info.Marshal()), true
 	f := &filmmaker{world: open(t, o), video: video, files: map[string]madeFile{}, trims: map[string]float64{}}
 	f.do(&state.SetLevel{Level: state.Level})
 	return f
@@ -179,10 +187,13 @@ func (f *filmmaker) finish(job string) *madeTake {
 	s := f.assign(ann, job).begin()
 	name, origin := job+".mp4", s.row.Recipe.Provenance
 	raw := slices.Concat(f.video, binary.BigEndian.AppendUint32(nil, uint32(8+len(job))), []byte("free"+job))
-	s.saver = map[string]string{"sketch_text_to_video": "3", "sketch_image_to_video": "4"}[origin.Template]
+	s.saver = map[string]string{"sketch_text_to_video": "3", "sketch_image_to_video": "4", "": "save"}[origin.Template]
 	outputs := []files.NewOutput{{Item: s.saver + "/images/0", Area: files.Output, Name: name, Ref: f.put(raw), Size: int64(len(raw))}}
 	if origin.FullSize != "" {
 		outputs = append(outputs, files.NewOutput{Item: files.LatentNode + "picture/latents/0", Area: files.Output, Name: job + ".latent", Ref: f.put([]byte(job)), Size: int64(len(job))})
+	}
+	if origin.FullSize != "" && f.ltx != nil {
+		outputs = append(outputs, files.NewOutput{Item: files.LatentNode + "sound/latents/0", Area: files.Output, Name: job + "_sound.latent", Ref: f.put([]byte(job)), Size: int64(len(job))})
 	}
 	f.do(&files.PutOutputs{User: ann, Prompt: job, Worker: "gpu/0", Epoch: 1, Outputs: outputs})
 	s.end(jobs.Done, fmt.Sprintf(`{%q:{"images":[{"filename":%q,"type":"output"}]}}`, s.saver, name), events.ExecutionSuccess(job, 2), nil)
@@ -235,7 +246,11 @@ func (f *filmmaker) runAll() {
 func (f *filmmaker) frameOf(id string, frame float64) []map[string]string {
 	var image struct{ Value string }
 	f.send("frames", map[string]any{"take": id, "frame": frame}).json(f.t, &image)
-	return []map[string]string{{"node": "1", "widget": "image", "value": image.Value}}
+	node := "1"
+	if f.ltx != nil {
+		node = "workshop_start"
+	}
+	return []map[string]string{{"node": node, "widget": "image", "value": image.Value}}
 }
 
 func (f *filmmaker) makeTake(request map[string]any) *madeTake {
@@ -260,6 +275,13 @@ func (f *filmmaker) newShot(after *madeTake) *madeTake {
 	request := map[string]any{"template": "sketch_text_to_video.json", "draft": true, "shot": map[string]any{"title": fmt.Sprint("Shot ", len(f.takes))}}
 	if after != nil {
 		request["template"], request["values"] = "sketch_image_to_video.json", f.frameOf(after.wanted, -1)
+	}
+	if f.ltx != nil {
+		delete(request, "template")
+		request["take"], request["new_seeds"], request["continue_motion"] = f.ltx.versions[0], true, true
+		if after != nil {
+			request["take"] = after.versions[0]
+		}
 	}
 	take := f.makeTake(request)
 	f.choose(take)

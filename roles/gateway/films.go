@@ -64,7 +64,7 @@ func newFilms(core *core) *films {
 	g.failures = &failures.Handler{System: g.sys, Jobs: g.reader, Submissions: g.submit}
 	g.drafts = &drafts.Service{System: g.sys, Takes: g.takes, Media: g.media, Frames: g.frames, Submissions: g.submit}
 	g.newTakes = &newtake.Service{
-		System: g.sys, Takes: g.takes, Submissions: g.submit, Known: g.caps, Drafts: g.drafts, Prices: paidnodes.NewPrices(),
+		System: g.sys, Takes: g.takes, Submissions: g.submit, Known: g.caps, Drafts: g.drafts, Frames: g.frames, Prices: paidnodes.NewPrices(),
 		Documents: g.userdata, CanvasRuns: cache.New[cluster.Ref, newtake.CanvasRun](2 << 20), Forms: cache.New[newtake.FormKey, newtake.BuiltForm](64 << 20),
 		Media: g.media, Shots: g.shots, Catalog: g.catalog, Failures: g.failures, Prompts: g.prompts, Scheduler: limits{core}, Allowances: cfg.Allowances,
 	}

@@ -184,7 +184,11 @@ func (tr *tracer) trace(ctx context.Context, id, shot string) *tracedTake {
 	}
 	t.Known, t.services = true, servicesOf(g, &entry, info, labels)
 	t.Models = tr.licences(g, &entry, sequence.NodeOf(take.File.Item))
-	t.MoreInputs = max(0, len(entry.Used.Inputs)-len(t.From))
+	loaded := len(entry.Used.Inputs)
+	if _, start := stages.WithoutStart(comfy.PromptRequest{Prompt: entry.Prompt.Prompt}); start.Image != "" && labels[start.Image] == "" {
+		loaded-- // Its lead-in is listed as that frame.
+	}
+	t.MoreInputs = max(0, loaded-len(t.From))
 	return t
 }
 

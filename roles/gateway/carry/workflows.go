@@ -190,6 +190,9 @@ func workflowOf(e comfy.HistoryEntry) []byte {
 	if flow := comfy.Workflow(e.Prompt.ExtraData); flow != nil {
 		return widgets.Reopenable(flow)
 	}
+	if stages.HasStart(e.Prompt.Prompt) {
+		return stages.WithFlatIDs(stages.Whole(e.Prompt.Prompt))
+	}
 	return stages.Whole(e.Prompt.Prompt)
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	rows "github.com/ahelme/comfyume/cluster/takes"
-	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -20,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/stages"
 )
 
 // MaxCopiedInputs bounds the input files that come with a copied workflow.
@@ -48,7 +48,7 @@ func (h *Handler) source(ctx context.Context, e *entry) (out workflowSource, err
 	if err != nil {
 		return out, cluster.Errorf(cluster.Unavailable, "This take's workflow can't be loaded right now. The machine that stores it may be offline. Try again in a minute.")
 	}
-	flow := comfy.Workflow(job.Prompt.ExtraData)
+	flow := stages.Canvas(job.Prompt.ExtraData)
 	graph, err := workflow.ParseGraph(job.Prompt.Prompt)
 	switch {
 	case err != nil || rawjson.Begins(flow) != '{':

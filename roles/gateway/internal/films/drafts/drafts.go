@@ -111,7 +111,11 @@ func (s *Service) join(ctx context.Context, row *dailies.Daily, render *takes.Ta
 		ID: render.ID, Label: s.Takes.Label(ctx, user, &render.Take), Number: render.Number, Files: []files.File{render.File},
 		IsFirstStage: render.Versions.Draft != "", Draft: render.Versions.Draft, Shot: render.CurrentShot(),
 	}
-	frame, err := s.Frames.Save(ctx, user, source, row.Join.Frame)
+	lead, err := submit.LeadInOf(&row.Job)
+	if err != nil {
+		return err
+	}
+	frame, err := s.Frames.Save(ctx, user, source, row.Join.Frame, lead)
 	if err != nil {
 		return err
 	}

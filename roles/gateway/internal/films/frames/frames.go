@@ -1,5 +1,5 @@
 // Package frames saves one frame of a take or an upload as a new upload, from which the next shot
-// can start.
+// can start, and likewise the lead-in that ends on it.
 package frames
 
 import (
@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
+	"github.com/ahelme/comfyume/roles/internal/stages"
 )
 
 // MaxRequest is the size limit of a request, in bytes.
@@ -48,7 +49,8 @@ type Service struct {
 	Runner *ffmpeg.Runner
 }
 
-type request struct {
+// Request names a frame. It is the body of Extract.
+type Request struct {
 	Take   string `json:"take"`
 	Upload string `json:"upload"`
 	Frame  *int64 `json:"frame"`
@@ -63,7 +65,7 @@ type response struct {
 
 // Extract is POST /workshop/frames.
 func (s *Service) Extract(c *web.Call) {
-	var r request
+	var r Request
 	if !c.Read(&r) {
 		return
 	}
@@ -75,7 +77,7 @@ func (s *Service) Extract(c *web.Call) {
 	c.Answer(out)
 }
 
-func (s *Service) handle(c *web.Call, r request) (response, error) {
+func (s *Service) handle(c *web.Call, r Request) (response, error) {
 	if r.Frame == nil || *r.Frame < Last || (r.Take == "") == (r.Upload == "") {
 		return response{}, cluster.Errorf(cluster.Invalid, "Specify either a take or an upload, and a frame number from 0, or -1 for the last frame.")
 	}
@@ -97,10 +99,22 @@ func (s *Service) handle(c *web.Call, r request) (response, error) {
 	return response{Value: f.Place.Path(), Label: fmt.Sprintf("Frame %d of %s", record.Frame+1, source.Label), Thumbnail: "../view?" + view.Encode()}, nil
 }
 
-// Save adds a frame of a take to a user's uploads, as Extract does, but outside a request.
-func (s *Service) Save(ctx context.Context, user cluster.User, source lineage.Take, frame int64) (files.File, error) {
-	f, _, err := s.save(&web.Call{Life: ctx, User: user}, source, frame, nil)
-	return f, err
+// Save adds a frame of a take to a user's uploads, as Extract does, but outside a request. Unless like is zero, it
+// adds such a lead-in instead.
+func (s *Service) Save(ctx context.Context, user cluster.User, source lineage.Take, frame int64, like stages.LeadIn) (files.File, error) {
+	c := &web.Call{Life: ctx, User: user}
+	if like.Frames == 0 {
+		f, _, err := s.save(c, source, frame, nil)
+		return f, err
+	}
+	lead, err := s.leadInOf(c, source, frame, like.FPS)
+	if err != nil {
+		return files.File{}, err
+	}
+	if lead == nil || lead.Frames != like.Frames || like.Sound && !lead.Sound {
+		return files.File{}, cluster.Errorf(cluster.Conflict, "It lacks the frames or the audio that its draft had.")
+	}
+	return s.saveLeadIn(c, lead)
 }
 
 // save uses c only as a context and for its user.
@@ -111,26 +125,32 @@ func (s *Service) save(c *web.Call, source lineage.Take, frame int64, area *crop
 	} else if err != nil {
 		return f, record, s.explain(err)
 	}
-	record.Take, record.Label, record.OfFirstStage = source.ID, source.Label, source.IsFirstStage && area == nil
-	record.Cropped, record.Draft, record.Shot = area != nil, source.Draft, source.Shot
+	stem := describeSource(&record, source, area != nil)
+	f, err = s.store(c, fmt.Sprintf("%s frame %d.png", stem, record.Frame+1), withIdentity(image, record), record)
+	return f, record, err
+}
+
+// describeSource completes a frame's record, and returns the start of its file's name.
+func describeSource(record *lineage.Record, source lineage.Take, cropped bool) (stem string) {
+	record.Take, record.Label, record.OfFirstStage = source.ID, source.Label, source.IsFirstStage && !cropped
+	record.Cropped, record.Draft, record.Shot = cropped, source.Draft, source.Shot
 	first := source.Files[0]
 	if source.ID == "" {
 		record.Upload, record.UploadRef = first.Place.Path(), first.Ref
 	}
 	// The name has no shot title, because it reaches classmates who copy a shared workflow.
-	stem := cluster.Clip(strings.TrimSuffix(first.Place.Name, path.Ext(first.Place.Name)), maxStemBytes)
+	stem = cluster.Clip(strings.TrimSuffix(first.Place.Name, path.Ext(first.Place.Name)), maxStemBytes)
 	if source.Number > 0 {
 		stem = fmt.Sprint("Take ", source.Number)
 	}
-	if area != nil {
+	if cropped {
 		stem += " cropped"
 	}
-	f, err = s.store(c, fmt.Sprintf("%s frame %d.png", stem, record.Frame+1), withIdentity(image, record), record)
-	return f, record, err
+	return stem
 }
 
 // source returns the take, or an upload as a take without an ID.
-func (s *Service) source(c *web.Call, r request) (lineage.Take, error) {
+func (s *Service) source(c *web.Call, r Request) (lineage.Take, error) {
 	if r.Take != "" {
 		return s.Takes.Source(c, r.Take)
 	}
@@ -164,13 +184,18 @@ func (s *Service) frameOf(c *web.Call, all []files.File, frame int64, area *crop
 		return nil, at, err
 	}
 	if clip.Frames > 1 {
-		at.Millis = int64(math.Ceil(float64(at.Frame) * 1000 / clip.Rate.Float()))
+		at.Millis = clip.millisAt(at.Frame)
 	}
 	image, err = s.extractCached(c.Life, c.User, clip, frame, area)
 	if err == nil && (len(image) < pngHeaderEnd || !bytes.HasPrefix(image, []byte(mediafile.PNGSignature))) {
 		err = errors.New("ffmpeg's output is not a PNG")
 	}
 	return image, at, err
+}
+
+// millisAt returns a frame's position in the player.
+func (c *clip) millisAt(frame int64) int64 {
+	return int64(math.Ceil(float64(frame) * 1000 / c.Rate.Float()))
 }
 
 // explain turns a failed extraction into a message for the participant.
@@ -195,7 +220,7 @@ const pngHeaderEnd = len(mediafile.PNGSignature) + 25 // after IHDR, the first c
 // withIdentity adds a text chunk with a digest of the frame's source. Records are found by content,
 // so equal pictures from different sources must not be equal files.
 func withIdentity(image []byte, r lineage.Record) []byte {
-	chunk := fmt.Appendf(nil, "tEXtcomfyume_frame\x00%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", r.Take, r.Upload, r.UploadRef, r.Frame)))
+	chunk := fmt.Appendf(nil, "tEXtcomfyume_frame\x00%x", sha256.Sum256([]byte(r.Identity())))
 	length := binary.BigEndian.AppendUint32(nil, uint32(len(chunk)-4))
 	return slices.Concat(image[:pngHeaderEnd], length, binary.BigEndian.AppendUint32(chunk, crc32.ChecksumIEEE(chunk)), image[pngHeaderEnd:])
 }

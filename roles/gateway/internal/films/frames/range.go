@@ -38,7 +38,12 @@ func (s *Service) From(ctx context.Context, user cluster.User, f files.File, fir
 	if err != nil {
 		return Range{}, err
 	}
-	start, shift := c.probed.Start+float64(first)/out.Rate.Float(), "PTS-STARTPTS"
+	return s.rangeAt(ctx, user, c, float64(first)/out.Rate.Float(), out)
+}
+
+// rangeAt returns the Range that starts offset seconds after a clip's first picture.
+func (s *Service) rangeAt(ctx context.Context, user cluster.User, c *clip, offset float64, out Output) (_ Range, err error) {
+	start, shift := c.probed.Start+offset, "PTS-STARTPTS"
 	if c.Frames > 1 {
 		// Earlier pictures move into the first frame, where fps keeps the latest, even if the file has no more.
 		shift = fmt.Sprintf("'max(1,PTS-(%.6f)/TB)'", start-tieBreak)

@@ -43,12 +43,17 @@ func (s *Service) withQuery(c *web.Call, src *source) (g *workflow.Graph, full *
 			return g, full, err
 		}
 	}
-	edits, err := src.settingEdits(values, c.QueryArgs().GetUintOrZero("frame_rate"))
+	r := Request{Values: values}
+	starts := s.newStarts(c, src, &r)
+	edits, err := src.settingEdits(r.Values, c.QueryArgs().GetUintOrZero("frame_rate"))
 	isDraft := c.QueryArgs().GetBool("draft")
-	if err != nil || len(edits) == 0 && !isDraft {
+	if err != nil || len(edits) == 0 && !isDraft && starts.isAbsent() {
 		return src.graph, full, err
 	}
 	req, err := src.build(edits, s.Now())
+	if err == nil {
+		src.motion, err = starts.preview(req)
+	}
 	if err == nil && isDraft {
 		*req, err = s.cutDraft(*req)
 	}

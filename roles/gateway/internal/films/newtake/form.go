@@ -111,6 +111,8 @@ type form struct {
 	NoDraft    string      `json:"no_draft,omitempty"`    // why it can't, if it makes video
 	Draft      bool        `json:"draft,omitempty"`       // its take is one
 	FullRender *fullRender `json:"full_render,omitempty"` // with in_full=1
+
+	continuation
 }
 
 func (f *form) add(one field, main bool) {
@@ -154,7 +156,7 @@ func (s *Service) Form(c *web.Call) {
 		out.Timing, out.Delivered = src.timing(), s.delivered(c, src, graph)
 		_, noDraft := s.cutDraft(src.request)
 		out.TwoStage, out.Draft, out.FullRender = noDraft == nil, src.isFirstStage(), full
-		out.Model, out.Makes = graph.MainModel(), makes(graph)
+		out.Model, out.Makes, out.continuation = graph.MainModel(), makes(graph), s.continuationOf(c, src)
 		if noDraft != nil && out.Makes == templates.MakesVideo {
 			out.NoDraft = cluster.MessageOf(noDraft)
 		}

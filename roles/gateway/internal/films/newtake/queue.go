@@ -99,6 +99,7 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 	}
 	src.recordPromptField(r.PromptField)
 	var requests []submit.Request
+	starts := s.newStarts(c, src, r)
 	flow := comfy.Workflow(src.request.ExtraData)
 	for i := len(result.Jobs); i < count; i++ {
 		edits, err := s.editsFor(c.User, src, r, result.Batch, i)
@@ -109,7 +110,10 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 		if err != nil {
 			return err
 		}
-		isSame := src.isTake() && !src.failed && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.graph.Bytes())
+		if err := starts.apply(req); err != nil {
+			return err
+		}
+		isSame := src.isTake() && !src.failed && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.draft.Graph.Bytes())
 		if r.wantsDraft(src) {
 			if *req, err = s.cutDraft(*req); err != nil {
 				return err

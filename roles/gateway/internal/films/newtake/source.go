@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/stages"
 )
 
 // maxFields limits the work for a very large workflow.
@@ -48,6 +49,8 @@ type source struct {
 	request comfy.PromptRequest
 	graph   *workflow.Graph // of request; it is never changed
 	outputs []string        // nil means all
+	start   stages.Start    // of a take that continued a video; request and graph lack it
+	motion  *motion         // what withQuery found that its start can carry
 
 	fields, others []field
 	located        map[workflow.InputID]widgets.Widget // of a template
@@ -271,7 +274,12 @@ func (s *Service) completeDraft(c *web.Call, src *source) (*source, error) {
 func (s *Service) usePrompt(src *source) {
 	draft := src.draft
 	src.request, src.graph, src.outputs = draft.Request, draft.Graph, draft.Outputs
-	if flow := comfy.Workflow(draft.Request.ExtraData); flow != nil && src.info != nil && !widgets.TooComplex(flow) {
+	if own, start := stages.WithoutStart(draft.Request); start.Image != "" {
+		if g, err := workflow.ParseGraph(own.Prompt); err == nil {
+			src.request, src.graph, src.start = own, g, start
+		}
+	}
+	if flow := comfy.Workflow(src.request.ExtraData); flow != nil && src.info != nil && !widgets.TooComplex(flow) {
 		flow = widgets.Reopenable(flow)
 		var form templates.Form // Without one, the prompt's own inputs are offered.
 		converted, err := convert(flow, src.info)

@@ -42,7 +42,7 @@ type Source struct {
 type Input struct {
 	Value string
 	Ref   cluster.Ref
-	Start bool // if it is an image and the result a video, it is that video's first frame
+	Start bool // if the result is a video, it is that video's first frame, or its lead-in
 }
 
 // maxInputs bounds the sources of one take, because a job can load whole folders.
@@ -79,7 +79,7 @@ func Inputs(g *workflow.Graph, outputs []string, loaded map[string]string) (inpu
 
 var (
 	startInput   = regexp.MustCompile(`(start|first)_?(image|frame)`)
-	imageInput   = regexp.MustCompile(`(^|\.)(images?|input|on_true|on_false)$`)
+	imageInput   = regexp.MustCompile(`(^|\.)(images?|video|input|on_true|on_false)$`)
 	imageToVideo = regexp.MustCompile(`(?i)(img|image)(to|2)vid|i2v`)
 )
 

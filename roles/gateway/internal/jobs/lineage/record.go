@@ -3,6 +3,7 @@ package lineage
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -16,7 +17,7 @@ const Folder = ".workshop/frames"
 // maxRecords leaves most of files.MaxDocs to workflows.
 const maxRecords = 2000
 
-// Record says where an extracted frame came from. It outlasts both the frame and its source.
+// Record says where an extracted frame came from. It outlasts both the frame and its source. A lead-in has its last frame's.
 type Record struct {
 	Take      string      `json:"take,omitempty"`
 	Upload    string      `json:"upload,omitempty"`
@@ -31,6 +32,11 @@ type Record struct {
 	Cropped bool   `json:"cropped,omitempty"`
 	Draft   string `json:"draft,omitempty"`   // the ID of the draft that Take is a version of
 	Shot    string `json:"shot_id,omitempty"` // of Take, when the frame was extracted
+}
+
+// Identity is equal for records of the same frame of the same file.
+func (r Record) Identity() string {
+	return fmt.Sprintf("%q %q %q %d", r.Take, r.Upload, r.UploadRef, r.Frame)
 }
 
 func recordPath(frame cluster.Ref) string { return Folder + "/" + string(frame) + ".json" }
@@ -55,24 +61,31 @@ func (r Record) Save(t *files.Table, user cluster.User, frame cluster.Ref) ([]cl
 }
 
 // StartFrame returns the record of the extracted frame that is a job's start image, or the zero value.
-func StartFrame(t *files.Table, user cluster.User, inputs []Input) (r Record) {
+func StartFrame(t *files.Table, user cluster.User, inputs []Input) Record {
 	for _, in := range inputs {
-		if doc, ok := t.Doc(user, recordPath(in.Ref)); ok && in.Start && json.Unmarshal(doc.Data, &r) == nil {
+		if r, ok := RecordOf(t, user, in.Ref); ok && in.Start {
 			return r
 		}
 	}
 	return Record{}
 }
 
-// OtherFrames returns the records of the extracted frames among a job's other inputs.
+// OtherFrames returns the records of the extracted frames among a job's other inputs, apart from its start frame.
 func OtherFrames(t *files.Table, user cluster.User, inputs []Input) (all []Record) {
+	start := StartFrame(t, user, inputs)
 	for _, in := range inputs {
-		var r Record
-		if doc, ok := t.Doc(user, recordPath(in.Ref)); ok && !in.Start && json.Unmarshal(doc.Data, &r) == nil {
+		if r, ok := RecordOf(t, user, in.Ref); ok && !in.Start && r.Identity() != start.Identity() {
 			all = append(all, r)
 		}
 	}
 	return all
+}
+
+// RecordOf returns the record of one of a user's files, if it has one.
+func RecordOf(t *files.Table, user cluster.User, content cluster.Ref) (r Record, ok bool) {
+	doc, ok := t.Doc(user, recordPath(content))
+	ok = ok && json.Unmarshal(doc.Data, &r) == nil
+	return r, ok
 }
 
 // IsFrame reports whether one of a user's images was extracted from a video or another image.

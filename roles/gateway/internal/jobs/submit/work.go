@@ -14,12 +14,15 @@ import (
 )
 
 // WorkOf measures a prompt for the estimator. A draft and its full render each have a family of their own, and
-// the whole workflow's size.
+// the whole workflow's size. A lead-in keeps the family, and adds its frames.
 func WorkOf(g *workflow.Graph) jobs.Work {
-	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Classes(), g.Models()))))
+	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(stages.OwnClasses(g), g.Models()))))
 	family := sha256.Sum256([]byte(strings.Join(names, "\n")))
 	g = stages.WholeGraph(g)
 	size, sampling := g.EstimatedSize(), g.Sampling()
+	if lead := stages.LeadInOf(g); lead.Frames > 0 && size.Frames > 0 {
+		size.Frames += int64(lead.Frames - 1)
+	}
 	pixels := float64(max(1, size.Width)) * float64(max(1, size.Height)) * float64(max(1, size.Frames)) * float64(max(1, largest(g, "batch_size")))
 	return jobs.Work{
 		Family: hex.EncodeToString(family[:8]), Pixels: int64(min(pixels, 1<<53)),
