@@ -83,12 +83,16 @@ func (c *realClass) rerunInPlainComfyUI(t *testing.T, _ *browser.Page) {
 	p.CloseDialogs()
 	for _, name := range c.exported {
 		stem := filepath.Join(c.home, "user/default/workflows/Takes", strings.TrimSuffix(name, filepath.Ext(name)))
-		if asRendered, err := os.ReadFile(stem + " (as rendered).json"); err == nil {
+		flow, err := os.ReadFile(stem + " (as rendered).json")
+		if err != nil {
+			flow = []byte(fileText(t, stem+".json"))
+		}
+		if !strings.Contains(string(flow), `"nodes"`) { // a prompt
 			// rgthree adds its LoRA rows with a 16 ms timer, which fires before this later one.
 			p.Text(fmt.Sprintf(`app.handleFile(new File([%s], "take.json", { type: "application/json" }))
-				.then(() => new Promise((done) => setTimeout(done, 16, "")))`, rawjson.Quote(string(asRendered))))
+				.then(() => new Promise((done) => setTimeout(done, 16, "")))`, rawjson.Quote(string(flow))))
 		} else {
-			p.LoadGraph(fileText(t, stem+".json"))
+			p.LoadGraph(string(flow))
 		}
 		var queued struct {
 			ID string `json:"prompt_id"`
@@ -121,7 +125,7 @@ func savedFile(t *testing.T, c *e2e.Client, id string) []byte {
 	})
 	var saved []e2e.Image
 	for _, output := range history[id].Outputs {
-		saved = append(saved, output.Images...)
+		saved = append(saved, slices.DeleteFunc(output.Images, func(f e2e.Image) bool { return f.Type == "input" })...) // Load Video's preview
 	}
 	if len(saved) != 1 {
 		t.Fatalf("the job saved %v: %v", saved, history[id].Status)

@@ -31,19 +31,11 @@ func TestRealOneTakeAtTrueSize(t *testing.T) {
 	templates := realFilmTemplates
 	templates.frames = 9
 	s := newOneTakeStory(newFilmStory(t, &c.story, templates))
+	s.frameOnly = true // The resizes that it measures only apply to a start image.
 	s.play(t, s.page, s.steps()...)
 
 	continued := s.versions[s.chosen[1]]
-	prompts := map[string]map[string]saved.Node{}
-	for name, take := range map[string]filmTake{"draft": continued[0], "full": continued[1]} {
-		var history map[string]struct{ Prompt []json.RawMessage }
-		var nodes map[string]saved.Node
-		s.api.JSON(t, "GET", "/history/"+take.Job, nil, &history)
-		if err := json.Unmarshal(history[take.Job].Prompt[2], &nodes); err != nil {
-			t.Fatal(err)
-		}
-		prompts[name] = nodes
-	}
+	prompts := map[string]map[string]saved.Node{"draft": s.promptOf(t, continued[0]), "full": s.promptOf(t, continued[1])}
 	if width, height := s.sizeOf(t, continued[1]); width != 1280 || height != 704 {
 		t.Errorf("the full render is %d x %d", width, height)
 	}

@@ -126,12 +126,16 @@ func (s *chainStory) renderChain(t *testing.T, p *browser.Page) {
 	for i, render := range s.renders[1:] {
 		var history map[string]struct{ Prompt []any }
 		s.api.JSON(t, "GET", "/history/"+render.Job, nil, &history)
-		start := history[render.Job].Prompt[2].(map[string]any)["workshop_start_image"].(map[string]any)["inputs"].(map[string]any)["image"].(string)
-		_, _, image, err := s.api.Do("GET", "/view?type=input&filename="+url.QueryEscape(start), nil)
+		loader := history[render.Job].Prompt[2].(map[string]any)["workshop_start_image"].(map[string]any)["inputs"].(map[string]any)
+		start, at := loader["image"], 0
+		if start == nil { // LTX loads the second that ends on the frame.
+			start, at = loader["file"], 24
+		}
+		_, _, image, err := s.api.Do("GET", "/view?type=input&filename="+url.QueryEscape(start.(string)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, video := pixels(image, 0), download(t, s.api, s.renders[i].File)
+		got, video := pixels(image, at), download(t, s.api, s.renders[i].File)
 		last, earlier := difference(got, pixels(video, s.templates.frames-1)), difference(got, pixels(video, s.templates.frames-6))
 		if want := fmt.Sprintf("{frame %s %d}", s.renders[i].ID, s.templates.frames-1); last > 3 || last >= earlier || !strings.Contains(s.sources(t, render), want) {
 			t.Errorf("shot %d starts from %s, which differs from the last frame by %.1f and from an earlier one by %.1f", i+2, s.sources(t, render), last, earlier)

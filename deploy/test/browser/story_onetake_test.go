@@ -53,6 +53,8 @@ type oneTakeStory struct {
 	chosen   []string              // the ID of each shot's draft
 	versions map[string][]filmTake // by their draft's ID, which is the first
 	wanted   map[string]filmTake   // likewise
+
+	frameOnly bool // shots continue in the image-to-video template, without their motion and sound
 }
 
 func oneTakeWithSketch(t *testing.T) *oneTakeStory {
@@ -146,6 +148,10 @@ func (s *oneTakeStory) addShot(t *testing.T, p *browser.Page, continues bool) {
 		s.open(p, s.chosen[len(s.chosen)-1])
 		p.Click("^Continue from last frame$")
 		wait(p, `.prompt-bar:not([aria-busy]) .file[title^="Last frame"]`)
+		if s.frameOnly {
+			chooseTemplate(p, s.templates.imageToVideo)
+			p.Click("^Use only the frame$")
+		}
 	} else {
 		if waitForBar(p); len(s.chosen) > 0 {
 			clickInView(p, ".shots-footer button")

@@ -1,4 +1,4 @@
-// The notes above the prompt: warnings, what differs from the saved workflow, and which text the prompt fills.
+// The notes above the prompt: warnings, what a shot continues with, what differs from the saved workflow, and which text the prompt fills.
 import { isSeed, keyOf } from "../form/form-model.js";
 import { promptWarning, selectControl } from "../form/new-take-fields.js";
 import { changesOf } from "../form/take-plan.js";
@@ -42,6 +42,21 @@ function seedNote({ response, settings }, { hasTypedSeed }) {
   return `This workflow has a fixed seed, but Film gives each take a new one. To keep a seed, ${advice}.`;
 }
 
+/**
+ * @param {BarState} bar
+ * @param {import("../form/estimate.js").Preview["motion"]} motion
+ * @returns {string[]} What a shot takes from the video that it continues, and the label of the button that changes that.
+ */
+function motionNote({ form, plan }, motion) {
+  const what = motion?.sound === false ? "motion" : "motion and sound";
+  if (form.response.continues_motion && plan.crop && plan.files.get(form.startImage).isVideoFrame)
+    return ["The frame is cropped to this shape, so its motion and sound won't continue."];
+  if (!plan.motionFrom || !motion) return [];
+  if (plan.motionFrom.frameOnly) return ["Starts from the frame only.", `Use its ${what}`];
+  const length = Math.abs(motion.seconds - 1) < 0.1 ? "second" : `${motion.seconds.toFixed(1)} seconds`;
+  return [`Continues the ${what} of the previous ${length}.`, "Use only the frame"];
+}
+
 export class BarNotes {
   node = el("div.bar-notes");
   #promptWarning = el("span.quiet.small", { role: "status" });
@@ -49,6 +64,9 @@ export class BarNotes {
   #seedNote = el("p.quiet");
   #note = el("p");
   #limit = el("p", { role: "status" });
+  #motionText = el("span", { role: "status" });
+  #motionButton = el("button.button", { type: "button", onclick: () => this.#toggleMotion() });
+  #motion = el("div.motion", this.#motionText, this.#motionButton);
   #changes = el("div.changes");
   #texts = el("div.texts");
   #otherTexts = el("span.cut");
@@ -70,8 +88,13 @@ export class BarNotes {
     if (this.#filled) this.#filled.input.disabled = Boolean(mode);
     this.#texts.replaceChildren(...(this.#filled ? [this.#filled.node, this.#otherTexts] : []));
     const warnings = pickers.map(({ warning }) => warning);
-    const notes = [this.#sizeNote, this.#seedNote, this.#note, this.#limit];
+    const notes = [this.#sizeNote, this.#seedNote, this.#note, this.#limit, this.#motion];
     this.node.replaceChildren(this.#promptWarning, ...warnings, ...notes, this.#changes, this.#texts);
+  }
+
+  #toggleMotion() {
+    const { form, plan } = this.#bar;
+    this.#bar.set({ files: { [form.startImage.slot]: { ...plan.motionFrom, frameOnly: !plan.motionFrom.frameOnly } } });
   }
 
   /** @param {BarState} bar */
@@ -86,6 +109,10 @@ export class BarNotes {
     this.#seedNote.textContent = plan ? seedNote(form, plan) : "";
     this.#note.textContent = preview?.note(isOvernight) ?? "";
     this.#limit.replaceChildren(...limits.filter((line) => !line.hidden));
+    const [motion = "", action = ""] = plan ? motionNote(bar, preview?.motion) : [];
+    this.#motion.hidden = !motion;
+    this.#motionButton.hidden = !action;
+    if (this.#motionText.textContent !== motion) [this.#motionText.textContent, this.#motionButton.textContent] = [motion, action];
     const changes = form ? changesOf(form, plan, bar.inputs) : [];
     const reset = (/** @type {import("../form/take-plan.js").Change} */ change) => {
       bar.set(change.reset);

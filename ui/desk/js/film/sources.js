@@ -101,7 +101,7 @@ export async function readEarlier({ take, job }, isOffered, read = readWorkflow)
     same,
     current: isCurrent ? origin : undefined,
     origin: origin?.response.gone ? undefined : origin,
-    next: [same, earlier].find(({ entry }) => canContinue(entry)),
+    next: [same, earlier].find(({ entry, response }) => canContinue(entry) || response.continues_motion),
     isStock: isCurrent && !version && !changed.length,
   };
 }

@@ -17,6 +17,8 @@ import { isTitleCard, title, valueOf } from "../parts/take-names.js";
  * @property {number} [frame] It stands for this frame of media, which is extracted only when a job is queued.
  * @property {boolean} [reference]
  * @property {number} [position] Of its crop, if that was moved.
+ * @property {boolean} [isVideoFrame]
+ * @property {boolean} [frameOnly] As a start image, it leaves its video's motion and sound behind.
  */
 
 /** @typedef {{name: string, value: string, thumbnail: string}} Reference */
@@ -46,8 +48,10 @@ const loadsDirectly = /\.(png|jpe?g|webp)$/i;
 export function inputOf(media, frame) {
   const name = media.file.type === "input" ? valueOf(media) : title(media),
     value = valueOf(media);
-  if (frame !== undefined)
-    return { kind: "image", value, media, frame, label: `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}` };
+  if (frame !== undefined) {
+    const label = `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}`;
+    return { kind: "image", value, media, frame, label, isVideoFrame: media.kind === "film" };
+  }
   const kind = { picture: "image", film: "video", sound: "audio" }[media.kind];
   return {
     kind,
@@ -61,12 +65,16 @@ export function inputOf(media, frame) {
 /** @type {(reference: Reference) => Input} */
 export const referenceInput = ({ name, value, thumbnail }) => ({ kind: "image", value, thumbnail, label: name, reference: true });
 
+/** @type {(input: Input) => {take?: string, upload?: string, frame?: number}} How the server names an input. */
+export const frameOf = ({ media, value, frame }) => ({
+  ...(media?.file.type === "output" ? { take: media.id } : { upload: value }),
+  frame,
+});
+
 /** @type {(input: Input, crop?: object) => Promise<Input>} Returns an input that is a file, by extracting any frame or crop. */
 export async function extracted(input, crop) {
   if (input.frame === undefined && !crop) return input;
-  const { media, frame = 0 } = input,
-    source = media?.file.type === "output" ? { take: media.id } : { upload: input.value };
-  return { kind: "image", ...(await post("frames", { frame, crop, ...source })) };
+  return { kind: "image", ...(await post("frames", { ...frameOf(input), frame: input.frame ?? 0, crop })) };
 }
 
 /**
@@ -76,7 +84,8 @@ export async function extracted(input, crop) {
  * @returns {Promise<Input[]>}
  */
 export async function listInputs(takes, references = []) {
-  return inputsOf([...takes, ...(await get("uploads")).files.filter((upload) => !isTitleCard(upload))], references);
+  const isInternal = (/** @type {any} */ upload) => isTitleCard(upload) || (upload.frame && upload.kind === "film"); // or a lead-in
+  return inputsOf([...takes, ...(await get("uploads")).files.filter((upload) => !isInternal(upload))], references);
 }
 
 /** @type {(media: any[], references: Reference[]) => Input[]} */
@@ -114,7 +123,7 @@ export class InputPicker {
    */
   constructor(field, inputs, listener) {
     this.field = field;
-    this.kind = fieldKinds[field.kind];
+    this.kind = fieldKinds[field.isAdded ? "video" : field.kind];
     this.inputs = inputs.filter((input) => this.#suits(input));
     this.listener = listener;
     const file = el("input", {
@@ -145,7 +154,7 @@ export class InputPicker {
   }
 
   /** @type {(input: Input) => boolean} A video can supply an image. */
-  #suits = ({ kind }) => kind === this.field.kind || (kind === "video" && this.field.kind === "image");
+  #suits = ({ kind }) => (kind === this.field.kind && !this.field.isAdded) || (kind === "video" && this.field.kind === "image");
 
   /**
    * Updates the takes and references to choose from.
