@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -58,7 +59,7 @@ type startPlan struct {
 
 var errNoStart = errors.New("this workflow can't continue a video")
 
-// startPlanOf accepts two LTX stages that have no guides, and at most one start image that is only resized.
+// startPlanOf accepts two LTX stages that have no guides or supplied sound, and at most one start image that is only resized.
 func startPlanOf(prompt []byte) (*startPlan, error) {
 	base, err := planOf(prompt)
 	if err != nil || base.upscaler == nil || bytes.Contains(prompt, []byte(`"`+startPrefix)) {
@@ -83,7 +84,8 @@ func startPlanOf(prompt []byte) (*startPlan, error) {
 	if !is(p.save, videoCombine) {
 		p.muxer = p.input(p.save, "video", "CreateVideo")
 	}
-	if !is(p.video, "EmptyLTXVLatentVideo") || p.muxer == nil || hasImage && p.image == "" {
+	hasVoice := slices.Contains(p.Classes(), "LTXVReferenceAudio")
+	if hasVoice || !is(p.video, "EmptyLTXVLatentVideo") || p.muxer == nil || hasImage && p.image == "" {
 		return nil, errNoStart
 	}
 	return p, nil

@@ -104,6 +104,7 @@ func TestOnlyPlainLTXStagesContinue(t *testing.T) {
 			g["pin1"].Inputs["latent"], g["crop"].Inputs["positive"] = link("guide", 2), link("guide", 0)
 		},
 		"supplied sound":    func(g graph) { g.add("silence", "LTXVAudioVAEEncode") },
+		"a supplied voice":  func(g graph) { g.add("text", "LTXVReferenceAudio") },
 		"a processed image": func(g graph) { g.add("resize", "ImageInvert", "image", link("load", 0)) },
 	} {
 		g := timedStages(true)
