@@ -85,7 +85,12 @@ func (w *world) sampleVideo(name string) []byte {
 // finishWithVideo has one of ann's waiting jobs save a sample video, and returns the take's ID.
 func (w *world) finishWithVideo(job, folder, sample string) string {
 	w.t.Helper()
-	raw, s := w.sampleVideo(sample), w.assign(ann, job).begin()
+	return w.finishWithContent(job, folder, w.sampleVideo(sample))
+}
+
+func (w *world) finishWithContent(job, folder string, raw []byte) string {
+	w.t.Helper()
+	s := w.assign(ann, job).begin()
 	w.do(&files.PutOutputs{User: ann, Prompt: job, Worker: "gpu/0", Epoch: 1, Outputs: []files.NewOutput{{Item: "9/images/0", Area: files.Output, Sub: folder, Name: job + ".mp4", Ref: w.put(raw), Size: int64(len(raw))}}})
 	s.done(job + ".mp4")
 	all := w.takes(ann)

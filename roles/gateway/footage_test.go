@@ -99,6 +99,12 @@ func TestCameraFilesHaveTheSameFramesEverywhere(t *testing.T) {
 func (w *world) renderCut(title string) string {
 	w.t.Helper()
 	w.post(ann, "/workshop/cut/render", "{}").want(w.t, 200)
+	return w.awaitMovie(title)
+}
+
+// awaitMovie saves the result of the current render, and returns its path.
+func (w *world) awaitMovie(title string) string {
+	w.t.Helper()
 	status := w.awaitRender("")
 	if status.State != "done" {
 		w.t.Fatalf("the render ended as %+v", status)

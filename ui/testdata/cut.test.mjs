@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { layOut, outPointAt, sourceFrame, swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/cut/cut-timeline.js`));
+const { layOut, outPointAt, sourceFrame, swapped, trimmed, withJoinsMoved } = await import(
+  pathToFileURL(`${process.env.DESK}/js/cut/cut-timeline.js`)
+);
 
 const video = (num, frames, from = 0, out = frames) => ({ rate: { num, den: 1 }, frames, in: from, out });
 const still = { rate: { num: 24, den: 1 }, still: true, in: 0, out: 72 };
@@ -60,6 +62,30 @@ test("a clip ends on its last frame, unless it is much faster than the film", ()
   assert.deepEqual(shown([60, 1], 10, { num: 24, den: 1 }), [0, 2, 5, 7]);
   assert.deepEqual(shown([14991, 500], 9, { num: 24, den: 1 }), [0, 2, 3, 4, 5, 6, 8]);
   assert.equal(shown([30, 1], 600, { num: 30000, den: 1001 }).at(-1), 599);
+});
+
+test("the later clip plays a join's shared frame, and no other frame moves", () => {
+  const sources = new Map([
+    ["a full", { version_of: "a" }],
+    ["b", {}],
+  ]);
+  const played = (first, second) => {
+    const clips = [
+      { ...video(24, 25), id: "a full", ...first },
+      { ...video(24, 25, 1), id: "b", continues: { id: "a", frame: 24 }, ...second },
+    ];
+    return withJoinsMoved(layOut(clips, sources))
+      .clips.map((clip) => `${clip.in}-${clip.out} at ${clip.start}+${clip.length}`)
+      .join(", ");
+  };
+  assert.equal(played(), "0-24 at 0+24, 0-25 at 24+25");
+  assert.equal(played({ in: 23 }, { out: 2 }), "23-24 at 0+1, 0-2 at 1+2");
+  assert.equal(played({ in: 24 }), "24-25 at 0+1, 1-25 at 1+24");
+  assert.equal(played({ out: 20 }), "0-20 at 0+20, 1-25 at 20+24");
+  assert.equal(played({}, { in: 2 }), "0-25 at 0+25, 2-25 at 25+23");
+  assert.equal(played({}, { continues: undefined }), "0-25 at 0+25, 1-25 at 25+24");
+  assert.equal(played({ id: "a" }), "0-25 at 0+25, 1-25 at 25+24", "after a gap");
+  assert.equal(played({}, { rate: { num: 16, den: 1 } }), "0-25 at 0+25, 1-25 at 25+36");
 });
 
 test("an out point at the playhead keeps the frame on screen", () => {

@@ -80,7 +80,7 @@ func timelineOf(export *cut.Export, locate func(*cut.Clip) location) timeline {
 	for _, c := range export.Comments {
 		if c.Clip >= 0 {
 			e := &t.events[c.Clip]
-			e.feedback = append(e.feedback, marker{c.Comment, c.SourceFrame, c.Frame - e.Start})
+			e.feedback = append(e.feedback, marker{c.Comment, min(c.SourceFrame, e.Out-1), min(c.Frame-e.Start, e.Length-1)})
 		}
 	}
 	return t
@@ -238,6 +238,9 @@ func (t *timeline) place(e *event, c shared.Comment) (m marker, used bool) {
 	}
 	// The position was rounded down to a millisecond. Earlier releases took comments past the last frame.
 	frame := min(int64(float64(c.Millis+1)*e.Rate.Float()/1000), e.Available()-1)
+	if e.EndsEarly && frame == e.Out {
+		frame--
+	}
 	timing := cut.Timeline{Rate: t.rate}
 	offset := sort.Search(int(e.Length-1), func(i int) bool { return timing.SourceFrame(e.Clip, int64(i)) >= frame })
 	return marker{c, frame, int64(offset)}, e.In <= frame && frame < e.Out

@@ -18,6 +18,7 @@ import { called, renderedFilm } from "../parts/take-names.js";
  * @property {boolean} [muted]
  * @property {boolean} [fill] It fills the frame if it nearly fits.
  * @property {string} [card] The text of a title card.
+ * @property {{id: string, frame: number}} [continues] The frame on which a continued take with audio starts. The ID is a draft's, for any version.
  * @property {number} width
  * @property {number} height
  */
@@ -74,6 +75,23 @@ export function layOut(clips, sources, { rate, width, height } = defaultFormat) 
     return { ...clip, start, length, source: byContent(sources.get(clip.id), clip) };
   });
   return { rate, frames, width, height, clips: placed };
+}
+
+/** @type {(timeline: Timeline) => Timeline} Takes a join's shared frame from the later clip, as Timeline.moveJoins does. */
+export function withJoinsMoved(timeline) {
+  const clips = timeline.clips.map((clip) => ({ ...clip }));
+  const playsEveryFrame = (/** @type {Placed} */ { source, still, variable, rate }) =>
+    source && !still && !variable && fps(rate) === fps(timeline.rate);
+  for (const [i, clip] of clips.slice(1).entries()) {
+    const previous = clips[i],
+      { id, frame } = clip.continues ?? {},
+      isContinued = id === (previous.source?.version_of ?? previous.id) && frame === previous.out - 1;
+    if (isContinued && clip.in === 1 && previous.length > 1 && playsEveryFrame(previous) && playsEveryFrame(clip)) {
+      Object.assign(previous, { out: previous.out - 1, length: previous.length - 1 });
+      Object.assign(clip, { in: 0, start: clip.start - 1, length: clip.length + 1 });
+    }
+  }
+  return { ...timeline, clips };
 }
 
 /** @type {(clip: Clip, format: Format) => boolean} Reports whether the shapes differ by about 5% or less. */

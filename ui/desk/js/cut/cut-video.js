@@ -1,7 +1,7 @@
 // A whole cut with the interface of one video element, so that the ordinary player can play it.
 import { faded } from "./cut-finish.js";
 import { SoundtrackPlayer } from "./cut-soundtrack.js";
-import { fps, indexAt, layOut, nearlyFits, sourceFrame } from "./cut-timeline.js";
+import { fps, indexAt, layOut, nearlyFits, sourceFrame, withJoinsMoved } from "./cut-timeline.js";
 import { el } from "../parts/dom.js";
 import { shown } from "../parts/file.js";
 import { awaitsFirstFrame, isWebKit, repaintLater, startOf } from "../player/film.js";
@@ -115,7 +115,7 @@ export class CutVideo {
 
   /** @param {import("./cut-timeline.js").Timeline} timeline */
   load(timeline) {
-    this.#timeline = timeline;
+    this.#timeline = withJoinsMoved(timeline);
     this.#soundtrack.load(timeline.finish?.sound, fps(timeline.rate));
     this.#preloader.retry();
     this.#schedule();

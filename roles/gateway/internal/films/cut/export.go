@@ -70,6 +70,7 @@ func (s *Service) export(c *web.Call, lib *library) (Export, error) {
 		e.BrokenJoins = len(s.joinsToMend(c, c.User, lib, &t, updates))
 		e.DraftsRendering = !slices.ContainsFunc(t.Clips, func(c Clip) bool { return c.Draft && !rendering[c.Take] })
 		e.Updates = slices.DeleteFunc(updates, func(u Update) bool { return u.From == u.To })
+		e.Timeline.moveJoins(lib.continuedClips(&t))
 	}
 	return e, err
 }

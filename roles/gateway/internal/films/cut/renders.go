@@ -40,6 +40,10 @@ func (s *Service) RecordRender(ctx context.Context, u cluster.User, content clus
 	for i := range t.Clips {
 		record.Lengths = append(record.Lengths, t.Clips[i].Length)
 	}
+	for _, i := range t.movedJoins() { // The lengths go with the saved trims.
+		record.Lengths[i-1]++
+		record.Lengths[i]--
+	}
 	err := s.Film.Documents.Modify(ctx, u, recordPath(content), func() ([]byte, error) { return json.Marshal(record) })
 	needed := map[string]bool{recordPath(content): true}
 	for _, f := range s.renderedFiles(u) {

@@ -17,7 +17,8 @@ type snapshot struct {
 	document
 	Outline *film.Outline     `json:"outline"`
 	Output  format            `json:"output"`
-	Names   map[string]string `json:"names"` // by ID, of the files that weren't gaps
+	Names   map[string]string `json:"names"`           // by ID, of the files that weren't gaps
+	Joins   []int             `json:"joins,omitempty"` // see Timeline.movedJoins
 }
 
 // Snapshot encodes the timeline for FromSnapshot.
@@ -26,7 +27,7 @@ func (t *Timeline) Snapshot() ([]byte, error) {
 	for _, c := range t.Inputs() {
 		names[sourceID(&c.File)] = c.Label()
 	}
-	return json.Marshal(snapshot{*documentOf(t), t.Outline, format{Rate: t.Rate, Width: t.Width, Height: t.Height}, names})
+	return json.Marshal(snapshot{*documentOf(t), t.Outline, format{Rate: t.Rate, Width: t.Width, Height: t.Height}, names, t.movedJoins()})
 }
 
 // Inputs returns the clips and the soundtrack, without gaps.
@@ -64,6 +65,7 @@ func (s *Service) FromSnapshot(ctx context.Context, u cluster.User, filmID strin
 	for i := range t.Clips {
 		t.Clips[i].saved = saved.Shots[i]
 	}
+	t.moveJoins(saved.Joins)
 	films, err := s.Film.ListWithDeleted(ctx, u)
 	if err == nil && !slices.ContainsFunc(films, func(f film.Film) bool { return f.ID == filmID }) {
 		err = cluster.Errorf(cluster.NotFound, "Its film was deleted.")

@@ -61,8 +61,10 @@ type Clip struct {
 	Fill          bool // it is cropped slightly, to avoid thin bars
 	Draft         bool // its take is a draft, and no full render is used in its place
 	Gap           bool // the file was deleted, replaced or lost; the clip keeps its length
+	EndsEarly     bool // the next clip shows its saved trim's last frame; see moveJoins
 
 	saved      shot
+	origin     origin
 	unreadable bool // the file exists but can't be read now; the clip has only what was saved
 }
 
