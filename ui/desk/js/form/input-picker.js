@@ -1,5 +1,6 @@
 // A form's file field: chooses one of the participant's takes or uploads, or uploads a new file.
 import { Crop } from "./crop.js";
+import { frameOf } from "./form-model.js";
 import { button, el, icon } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { send } from "../parts/send.js";
@@ -64,12 +65,6 @@ export function inputOf(media, frame) {
 
 /** @type {(reference: Reference) => Input} */
 export const referenceInput = ({ name, value, thumbnail }) => ({ kind: "image", value, thumbnail, label: name, reference: true });
-
-/** @type {(input: Input) => {take?: string, upload?: string, frame?: number}} How the server names an input. */
-export const frameOf = ({ media, value, frame }) => ({
-  ...(media?.file.type === "output" ? { take: media.id } : { upload: value }),
-  frame,
-});
 
 /** @type {(input: Input, crop?: object) => Promise<Input>} Returns an input that is a file, by extracting any frame or crop. */
 export async function extracted(input, crop) {
