@@ -121,7 +121,7 @@ func (s *chainStory) renderChain(t *testing.T, p *browser.Page) {
 	runTool(t, e2e.Binary(t), "class", "overnight", "--until", time.Now().Add(8*time.Hour).Format("15:04"), "--state-dir", s.agent.StateDir)
 	s.renders = s.newTakes(t, 3)
 	pixels := func(content []byte, frame int) string {
-		return runTool(t, "ffmpeg", "-v", "error", "-i", writeTemp(t, content), "-an", "-vf", fmt.Sprintf(`select=eq(n\,%d),format=rgb24,scale=16:9:flags=area`, frame), "-f", "rawvideo", "-")
+		return runTool(t, "ffmpeg", "-v", "error", "-i", writeTemp(t, content), "-an", "-vf", fmt.Sprintf(`select=eq(n\,%d),format=rgb24,scale=16:9:flags=area`, frame), "-frames:v", "1", "-f", "rawvideo", "-")
 	}
 	for i, render := range s.renders[1:] {
 		var history map[string]struct{ Prompt []any }

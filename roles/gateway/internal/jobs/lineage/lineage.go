@@ -164,14 +164,23 @@ func NewIndex(t *files.Table, user cluster.User, takes []Take) *Index {
 	return x
 }
 
-// Sources returns the source of each input.
+// Sources returns the source of each input. A lead-in stands for its last frame, which a job may load too.
 func (x *Index) Sources(inputs []Input) []Source {
-	all := make([]Source, len(inputs))
-	for i, in := range inputs {
-		all[i] = x.source(in)
-		all[i].Value, all[i].Reference = in.Value, x.References[in.Ref]
+	all := make([]Source, 0, len(inputs))
+	for _, in := range inputs {
+		if !in.Start && slices.ContainsFunc(inputs, func(other Input) bool { return other.Start && x.isLeadInOf(other, in) }) {
+			continue
+		}
+		source := x.source(in)
+		source.Value, source.Reference = in.Value, x.References[in.Ref]
+		all = append(all, source)
 	}
 	return all
+}
+
+func (x *Index) isLeadInOf(clip, frame Input) bool {
+	var a, b Record
+	return json.Unmarshal(x.records[recordPath(clip.Ref)], &a) == nil && json.Unmarshal(x.records[recordPath(frame.Ref)], &b) == nil && a.isSameFrame(b)
 }
 
 func (x *Index) source(in Input) Source {

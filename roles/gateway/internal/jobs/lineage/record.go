@@ -39,6 +39,11 @@ func (r Record) Identity() string {
 	return fmt.Sprintf("%q %q %q %d", r.Take, r.Upload, r.UploadRef, r.Frame)
 }
 
+// isSameFrame reports whether two records describe the same picture, as a lead-in's and its last frame's do.
+func (r Record) isSameFrame(other Record) bool {
+	return r.Identity() == other.Identity() && !r.Cropped && !other.Cropped
+}
+
 func recordPath(frame cluster.Ref) string { return Folder + "/" + string(frame) + ".json" }
 
 // Save returns the commands that store the record of the image with the given content. At the
@@ -74,7 +79,7 @@ func StartFrame(t *files.Table, user cluster.User, inputs []Input) Record {
 func OtherFrames(t *files.Table, user cluster.User, inputs []Input) (all []Record) {
 	start := StartFrame(t, user, inputs)
 	for _, in := range inputs {
-		if r, ok := RecordOf(t, user, in.Ref); ok && !in.Start && r.Identity() != start.Identity() {
+		if r, ok := RecordOf(t, user, in.Ref); ok && !in.Start && !r.isSameFrame(start) {
 			all = append(all, r)
 		}
 	}
