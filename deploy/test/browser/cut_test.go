@@ -200,6 +200,28 @@ func TestCutCountsFromAPictureThatStartsAfterItsSound(t *testing.T) {
 	awaitCutFrame(t, p, 12, 102)
 }
 
+func TestCutPlaysASharedFrameFromTheLaterClip(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	render(t, ann, "first.mp4", mediatest.Clip{Frames: 3, AudioSeconds: 0.1}.Bytes(t))
+	first := waitForTakes(t, ann, 1)[0].ID
+	var frame struct{ Value string }
+	ann.JSON(t, "POST", "/workshop/frames", map[string]any{"take": first, "frame": 2}, &frame)
+	upload(t, ann, nil, "next.mp4", mediatest.Clip{Frames: 3, First: 100, AudioSeconds: 0.1}.Bytes(t))
+	ann.JSON(t, "POST", "/prompt", fmt.Sprintf(`{"prompt":{"1":{"class_type":"LoadImage","inputs":{"image":%q}},
+		"2":{"class_type":"SketchCopy","inputs":{"file":"next.mp4","start_image":["1",0]}}}}`, frame.Value), nil)
+	ann.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": []string{first, waitForTakes(t, ann, 2)[0].ID}}, nil)
+	p := deskPage(t, a, "cut")
+	awaitCutFrame(t, p, 0, 0)
+	for i, number := range []int{1, 100, 101} {
+		p.Type(kb.ArrowRight)
+		awaitCutFrame(t, p, i+1, number)
+	}
+	p.Type(kb.Home + " ")
+	awaitCutFrame(t, p, 4, 102)
+}
+
 func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
