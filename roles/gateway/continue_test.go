@@ -144,3 +144,11 @@ func TestLeadInFollowsTheRequest(t *testing.T) {
 		t.Errorf("after its source was deleted, a variation has %+v, want %+v", start, first)
 	}
 }
+
+func TestCutDoesNotOfferLeadIns(t *testing.T) {
+	f := newLTXFilmmaker(t)
+	_, start := f.queueStart(map[string]any{"take": f.ltx.wanted, "values": f.frameOf(f.ltx.wanted, -1), "continue_motion": true})
+	if page := f.get(ann, "/workshop/cut").want(t, 200).body; strings.Contains(page, start.LeadIn.File) || !strings.Contains(page, start.Image) {
+		t.Errorf("Cut should offer %s, but not %s: %s", start.Image, start.LeadIn.File, page)
+	}
+}
