@@ -39,6 +39,8 @@ const deskClasses = `{
 "Paint": {"input": {"required": {"width": ["INT", {"min": 0, "max": 512, "step": 8}], "height": ["INT", {}], "zoom": ["INT", {}]}}, "output": ["IMAGE"], "python_module": "nodes"},
 "ComfySwitchNode": {"input": {"required": {"switch": ["BOOLEAN", {}], "on_false": ["IMAGE"], "on_true": ["IMAGE"]}}, "output": ["IMAGE"], "python_module": "nodes"},
 "Refine": {"input": {"required": {"image": ["IMAGE"], "noise_seed": ["INT", {"min": 10, "max": 19}], "strength": ["FLOAT", {"min": 0, "max": 1}]}}, "output": ["IMAGE"], "python_module": "nodes"},
+"Encode": {"input": {"optional": {"mask": ["MASK"], "refs": ["COMFY_AUTOGROW_V3", {"template": {"input": {"required": {"image": ["IMAGE"]}}, "prefix": "image_", "min": 0, "max": 4}}]}}, "output": ["CONDITIONING"], "python_module": "nodes"},
+"Sample": {"input": {"required": {"positive": ["CONDITIONING"], "negative": ["CONDITIONING"], "seed": ["INT", {"min": 0, "max": 1000000}]}}, "output": ["IMAGE"], "python_module": "nodes"},
 "PackBlur": {"input": {"required": {"image": ["IMAGE"]}}, "output": ["IMAGE"], "python_module": "custom_nodes.pack"},`
 
 // twoPassTemplate draws from an image, and refines the result in a subgraph that doesn't show its seed.

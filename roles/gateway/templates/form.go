@@ -57,6 +57,7 @@ type Field struct {
 	Optional bool         `json:"optional,omitempty"`
 	Switch   saved.Target `json:"-"`
 
+	isOffer    bool // it has no widget; see withOffers
 	control    saved.Control
 	innerTitle string // of the node in a subgraph that receives the value
 	rank       int    // of a prompt; see promptRank
@@ -133,8 +134,8 @@ func (t *Set) withForm(file string, info *workflow.ObjectInfo) (Form, []byte, er
 	c.info, c.edit = info, edit
 	c.data, _ = template.WithoutKeys(info)
 	if c.form, c.err = readForm(c.data, nil, info); c.err == nil {
-		c.form = c.form.edited(edit, template.version)
-		c.data = writeForm(c.data, c.form)
+		c.form = c.form.withOffers(c.data, info).edited(edit, template.version)
+		c.data = writeForm(c.data, c.form.withoutOffers())
 	}
 	if template.capture != nil && info != nil && template.Conversion(info).Capture != nil {
 		if c.form, c.err = readForm(template.capture.Workflow, template.capture.Prompt, info); c.err == nil {

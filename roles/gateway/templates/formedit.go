@@ -105,7 +105,7 @@ func (f Form) edited(edit *classroom.TemplateForm, version cluster.Ref) Form {
 		return f
 	}
 	for _, field := range except(f.Fields, fields) {
-		if replaced && field.Kind.IsFile() {
+		if replaced && field.Kind.IsFile() && !field.isOffer {
 			fields = append(fields, field)
 		}
 	}

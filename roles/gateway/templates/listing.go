@@ -128,7 +128,7 @@ func (t *Set) Purpose(listings []classroom.Listing, name string, info *workflow.
 // takesOnlyReferences reports whether a workflow takes images, but none as its first or last frame.
 func (f Form) takesOnlyReferences() bool {
 	has := func(role FieldRole) bool {
-		return slices.ContainsFunc(slices.Concat(f.Fields, f.Others), func(field Field) bool { return field.Role == role })
+		return slices.ContainsFunc(slices.Concat(f.Fields, f.Others), func(field Field) bool { return field.Role == role && !field.isOffer })
 	}
 	return has(RoleImage) && !has(RoleStartImage) && !has(RoleEndImage)
 }

@@ -62,6 +62,7 @@ type Node struct {
 		Pack         Scalar          `json:"cnr_id"`
 		Repository   Scalar          `json:"aux_id"`
 		Version      Scalar          `json:"ver"`
+		Optional     Scalar          `json:"workshop_optional"` // "true" on a loader that saved.WithLoaders added
 	}
 
 	Index      int `json:"-"` // in Document.All

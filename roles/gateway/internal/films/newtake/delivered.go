@@ -43,7 +43,7 @@ func (s *Service) withQuery(c *web.Call, src *source) (g *workflow.Graph, full *
 			return g, full, err
 		}
 	}
-	r := Request{Values: values}
+	r := Request{Values: src.withoutOptionalFiles(values)}
 	starts := s.newStarts(c, src, &r)
 	edits, err := src.settingEdits(r.Values, c.QueryArgs().GetUintOrZero("frame_rate"))
 	isDraft := c.QueryArgs().GetBool("draft")

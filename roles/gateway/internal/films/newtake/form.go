@@ -76,7 +76,7 @@ func (s *Service) List(c *web.Call) {
 			src.markUnusedFiles()
 		}
 		for _, f := range src.allFields() {
-			if !f.Kind.IsFile() || f.Unused {
+			if !f.Kind.IsFile() || f.Unused || src.isOptionalFile(f) {
 				continue
 			}
 			if t.Inputs = append(t.Inputs, f.Kind); !f.Optional {
@@ -94,6 +94,7 @@ type form struct {
 	Title     string    `json:"title"`
 	Fields    []field   `json:"fields"`
 	Others    []field   `json:"others"`
+	Offers    []field   `json:"offers,omitempty"` // the files that can be added
 	Declined  string    `json:"declined"`
 	Open      string    `json:"open"`
 	Estimate  estimate  `json:"estimate"`
@@ -167,8 +168,8 @@ func (s *Service) Form(c *web.Call) {
 		}
 		src.markListed(classroom.FindListing(s.Catalog.Listings(), src.template).Settings)
 		for i, f := range src.allFields() {
-			if f.Role == templates.RoleImageSwitch {
-				continue // It follows its image.
+			if f.Role == templates.RoleImageSwitch || src.isOptionalFile(f) {
+				continue // A switch follows its image.
 			}
 			missing := s.lacksFile(c.User, f, f.Value)
 			if missing {
@@ -176,6 +177,7 @@ func (s *Service) Form(c *web.Call) {
 			}
 			out.add(f, missing || i < len(src.fields))
 		}
+		s.addOptionalFiles(c.User, src, &out)
 	}
 	c.Answer(out)
 }

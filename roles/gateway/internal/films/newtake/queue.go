@@ -97,6 +97,9 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 	if r.InFull && src.isFirstStage() {
 		return s.finishDraft(c, src, r, result)
 	}
+	if err := s.setOptionalFiles(c.User, src, r); err != nil {
+		return err
+	}
 	src.recordPromptField(r.PromptField)
 	var requests []submit.Request
 	starts := s.newStarts(c, src, r)

@@ -53,6 +53,7 @@ type source struct {
 	motion  *motion         // what withQuery found that its start can carry
 
 	fields, others []field
+	optional       []templates.OptionalFile            // in fields or others only if they are filled
 	located        map[workflow.InputID]widgets.Widget // of a template
 }
 
@@ -70,6 +71,8 @@ type field struct {
 	ListedLabel string `json:"listed_label,omitempty"`
 	// Filled reports that this text of a take had its shot's prompt. See Request.PromptField.
 	Filled bool `json:"filled,omitempty"`
+	// Number is an optional file's position among the model's images or sounds, if none before it is empty.
+	Number int `json:"number,omitempty"`
 	// Unused reports that a file feeds no output, as when its branch is bypassed. It needs no value.
 	Unused bool `json:"unused,omitempty"`
 
@@ -202,6 +205,7 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo,
 		flow, form = withOneShot(flow, form, info)
 	}
 	src.useConversion(flow, form)
+	src.optional = form.Permitted(src.optional)
 	return src
 }
 
@@ -218,10 +222,14 @@ func (src *source) useConversion(flow []byte, form templates.Form) {
 		return
 	}
 	src.request = comfy.PromptRequest{Prompt: src.graph.Bytes(), ExtraData: withWorkflow(nil, flow).Bytes()}
-	if i := slices.IndexFunc(form.Fields, func(f templates.Field) bool { return f.Kind == templates.KindOther }); i >= 0 {
-		src.declined = onlyInComfyUI(form.Fields[i].Label)
-	}
 	src.fields, src.others = src.usable(form.Fields, src.graph), src.usable(form.Others, src.graph)
+	src.findOptionalFiles(flow)
+	for _, f := range slices.Backward(form.Fields) {
+		isMuted := slices.ContainsFunc(src.optional, func(o templates.OptionalFile) bool { return !o.Filled && o.Loader.ID == f.Node })
+		if f.Kind == templates.KindOther && !isMuted {
+			src.declined = onlyInComfyUI(f.Label)
+		}
+	}
 	src.located = drawingOf(src.request.ExtraData, src.graph).widgetOf
 }
 
@@ -262,6 +270,7 @@ func (s *Service) completeDraft(c *web.Call, src *source) (*source, error) {
 	src.version, _ = rawjson.Text(version)
 	src.template, src.full, src.info = redact.For(c).Text(origin.Template), origin.FullSize, s.Known.Info()
 	s.usePrompt(src)
+	s.followTemplateForm(src)
 	filled, _ := extra.Lookup(promptFieldKey)
 	key, _ := rawjson.Text(filled)
 	for i := range src.fields {
@@ -289,6 +298,9 @@ func (s *Service) usePrompt(src *source) {
 			form, _ = templates.FormWithPrompt(flow, src.request.Prompt, src.info)
 		}
 		src.fields, src.others = src.usable(form.Fields, converted), src.usable(form.Others, converted)
+		if converted != nil {
+			src.findOptionalFiles(flow)
+		}
 	}
 	src.unreliable = s.unreliableInputs(src)
 }
