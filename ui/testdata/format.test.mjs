@@ -5,7 +5,9 @@ import { pathToFileURL } from "node:url";
 
 const { fitSize, framesFor } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
 const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
-const { planTake, requestOf, unreviewedTexts } = await import(pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`));
+const { fileLabel, isBehindAdd, nextOffers, planTake, requestOf, unreviewedTexts } = await import(
+  pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`)
+);
 
 /** Returns the values and the frame rate that a saved workflow with these fields is sent with. */
 function sent(fields, overrides, film, timing) {
@@ -77,4 +79,22 @@ test("a paid template's other texts need a review until they are replaced or kep
   assert.deepEqual(unreviewed(paid, { "motion text": "Boats rock", "inner text": "A plane" }), []);
   assert.deepEqual(unreviewed({ ...paid, version: "1" }), []);
   assert.deepEqual(unreviewed({ estimate: {} }), []);
+});
+
+test("optional files are numbered without gaps, and don't take a shot's still", () => {
+  const image = (number) => ({ node: "1", widget: `image_${number}`, kind: "image", role: "image", value: "", label: `Image ${number}` }),
+    optional = (number) => ({ ...image(number), number, optional: true }),
+    start = { node: "1", widget: "first_frame", kind: "image", role: "start_image", value: "", label: "Start image", optional: true },
+    response = { fields: [image(1), optional(2)], others: [], offers: [start, optional(3), optional(4)] },
+    form = formModel({ source: { template: "references.json" }, response, entry: {} });
+  const labels = (...positions) => {
+    const files = Object.fromEntries(positions.map((at) => [`image image ${at}`, { value: "a.png" }])),
+      plan = planTake(form, { overrides: { files }, film: { ratio: 1 }, prompt: "", still: { value: "still.png" }, ratioOf: () => 1 });
+    return [form.files.filter((field) => !isBehindAdd(plan, field)), nextOffers(plan)].map((list) =>
+      list.map((field) => fileLabel(plan, field)).join(),
+    );
+  };
+  assert.deepEqual(labels(0), ["Image 1,Image 2", "Image 2,Start image"]);
+  assert.deepEqual(labels(0, 2), ["Image 1,Image 2", "Image 3,Start image"]);
+  assert.deepEqual(labels(0, 1, 2, 3), ["Image 1,Image 2,Image 3,Image 4", "Start image"]);
 });

@@ -26,7 +26,7 @@ export const isOwn = (file) => isSaved(file) || Boolean(file?.startsWith("takes/
 async function readSource(source, file) {
   const response = await getLatest(`new?${new URLSearchParams(source)}`),
     { title, makes, model, fields, others } = response,
-    files = [...fields, ...others].filter((field) => fileKinds.includes(field.kind) && !field.unused),
+    files = [...fields, ...others].filter((field) => fileKinds.includes(field.kind) && !field.unused && !field.number),
     inputs = files.map(({ kind }) => kind),
     roles = files.filter(({ optional }) => !optional).map(({ role = "" }) => role);
   return { source, response, entry: { file, title: source.take ? `Same as ${title}` : title, makes, model, inputs, roles } };
@@ -43,9 +43,9 @@ export function readWorkflow(file) {
 }
 
 /** @type {(response: any) => string} A file's value is left out, because it depends on the participant's uploads. */
-const outlineOf = ({ fields = [], others = [] }) =>
+const outlineOf = ({ fields = [], others = [], offers = [] }) =>
   JSON.stringify(
-    [...fields, ...others].map((/** @type {any} */ field) => {
+    [...fields, ...others, ...offers].map((/** @type {any} */ field) => {
       const { node, widget, kind, label, listed, listed_label: listedLabel, value } = field;
       return [node, widget, label, listed, listedLabel, isSeed(field) || fileKinds.includes(kind) || value];
     }),
@@ -69,6 +69,10 @@ export function readAhead(likely) {
 
 /** @type {(template: Template) => boolean} Reports whether a workflow can make a video that starts on a frame. */
 const canContinue = ({ makes, roles = [] }) => makes === "video" && roles.includes("start_image");
+
+/** @type {(response: any) => boolean} */
+const hasOptionalStart = ({ makes, fields = [], offers = [] }) =>
+  makes === "video" && [...fields, ...offers].some(({ role, optional }) => optional && role === "start_image");
 
 /** @type {(take: Loaded, origin: Loaded) => any[]} The further settings in which a take differs from its workflow, apart from seeds and rates. */
 const changedSettings = (take, origin) =>
@@ -101,7 +105,7 @@ export async function readEarlier({ take, job }, isOffered, read = readWorkflow)
     same,
     current: isCurrent ? origin : undefined,
     origin: origin?.response.gone ? undefined : origin,
-    next: [same, earlier].find(({ entry, response }) => canContinue(entry) || response.continues_motion),
+    next: [same, earlier].find(({ entry, response }) => canContinue(entry) || response.continues_motion || hasOptionalStart(response)),
     isStock: isCurrent && !version && !changed.length,
   };
 }

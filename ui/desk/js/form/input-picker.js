@@ -107,6 +107,7 @@ export class InputPicker {
   #crop = new Crop((position) => this.listener.move({ ...this.#shown, position }));
   #remove = button("Remove", { press: () => this.#choose(null) });
   #pending = new AbortController();
+  #label = el("b");
   #name = el("p.chosen", { role: "status" });
   #list = el("div.tiles", { hidden: true });
 
@@ -134,9 +135,9 @@ export class InputPicker {
     this.uploadButton = button("Upload", { icon: "up", press: () => file.click() });
     this.node = el(
       "div.picker",
-      { role: "group", "aria-label": field.label },
+      { role: "group" },
       this.preview,
-      el("div", el("b", field.label), this.#name, el("div.line.wrap", this.toggle, this.uploadButton, this.#remove, file)),
+      el("div", this.#label, this.#name, el("div.line.wrap", this.toggle, this.uploadButton, this.#remove, file)),
       this.#crop.editor,
       this.#list,
     );
@@ -145,7 +146,15 @@ export class InputPicker {
       if (image) this.#crop.image.src = image.src;
     };
     new MutationObserver(copyImage).observe(this.preview, { childList: true, subtree: true });
+    this.showLabel(field.label);
     this.#drawFile();
+  }
+
+  /** @param {string} label */
+  showLabel(label) {
+    if (this.#label.textContent === label) return;
+    this.#label.textContent = label;
+    this.node.setAttribute("aria-label", label);
   }
 
   /** @type {(input: Input) => boolean} A video can supply an image. */
