@@ -98,3 +98,13 @@ test("optional files are numbered without gaps, and don't take a shot's still", 
   assert.deepEqual(labels(0, 2), ["Image 1,Image 2", "Image 3,Start image"]);
   assert.deepEqual(labels(0, 1, 2, 3), ["Image 1,Image 2,Image 3,Image 4", "Start image"]);
 });
+
+test("variations continue a video's motion only if their take did", () => {
+  const start = { node: "workshop_start", widget: "image", kind: "image", role: "start_image", value: "frame.png", optional: true };
+  for (const used of [true, false]) {
+    const response = { fields: [], others: [], continues_motion: true, added_start: start, motion: { seconds: 1, sound: true, used } },
+      form = formModel({ source: { take: "1" }, response, entry: {} }, { mode: "variations" }),
+      plan = planTake(form, { overrides: {}, film: {}, prompt: "", ratioOf: () => NaN });
+    assert.equal(requestOf(form, plan, [start.value]).continue_motion, used);
+  }
+});
