@@ -152,3 +152,18 @@ func TestCutDoesNotOfferLeadIns(t *testing.T) {
 		t.Errorf("Cut should offer %s, but not %s: %s", start.Image, start.LeadIn.File, page)
 	}
 }
+
+func TestCopyOfAContinuedTakeNamesItsMissingStart(t *testing.T) {
+	f := newLTXFilmmaker(t)
+	values := f.frameOf(f.ltx.wanted, -1)
+	var q struct {
+		ID string `json:"prompt_id"`
+	}
+	f.post(ann, "/prompt", `{"extra_data":{"extra_pnginfo":{"workflow":{"nodes":[]}}},"prompt":`+ltxPrompt+`}`).want(t, 200).json(t, &q)
+	job, start := f.queueStart(map[string]any{"take": f.finish(q.ID).wanted, "values": values, "continue_motion": true})
+	share := f.share(ann, f.finish(job.ID.Prompt).wanted, `{"class":true,"workflow":true}`)
+	var copied struct{ Missing []string }
+	if f.post(bob, "/workshop/shared/"+share.ID+"/copy", "").want(t, 200).json(t, &copied); !slices.Equal(copied.Missing, []string{start.LeadIn.File}) {
+		t.Errorf("the copy lacks %q, want %s", copied.Missing, start.LeadIn.File)
+	}
+}

@@ -1,6 +1,7 @@
 package shared
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	rows "github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -36,6 +38,7 @@ type workflowSource struct {
 	hadSecrets bool
 	models     []string
 	inputs     map[files.Place]cluster.Ref // what the job loaded; a GPU machine wrote this, so it only narrows
+	start      string                      // the file that a continued shot began with, which flow doesn't load
 }
 
 func (h *Handler) source(ctx context.Context, e *entry) (out workflowSource, err error) {
@@ -60,6 +63,8 @@ func (h *Handler) source(ctx context.Context, e *entry) (out workflowSource, err
 	for value, ref := range job.Used.Inputs {
 		out.inputs[files.PlaceOfValue(value)] = cluster.Ref(ref)
 	}
+	_, start := stages.WithoutStart(comfy.PromptRequest{Prompt: stages.Whole(job.Prompt.Prompt)})
+	out.start = cmp.Or(start.LeadIn.File, start.Image)
 	out.flow, out.hadSecrets = h.Documents.RemoveKeys(widgets.Reopenable(flow), job.Prompt.Prompt)
 	return out, nil
 }
@@ -96,7 +101,9 @@ func (h *Handler) copy(c *web.Call, e *entry) (copied, error) {
 	}
 	out := copied{Inputs: []string{}, Missing: []string{}, PrivateModels: []string{}, KeysRemoved: source.hadSecrets}
 	inputs, missing := h.inputsOf(e.Owner, &source)
-	out.Missing = append(out.Missing, missing...)
+	if out.Missing = append(out.Missing, missing...); source.start != "" {
+		out.Missing = append(out.Missing, source.start)
+	}
 	if err := h.checkRoom(c.User, inputs, int64(len(source.flow))); err != nil {
 		return out, err
 	}
