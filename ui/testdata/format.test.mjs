@@ -108,3 +108,12 @@ test("variations continue a video's motion only if their take did", () => {
     assert.equal(requestOf(form, plan, [start.value]).continue_motion, used);
   }
 });
+
+test("a take's deleted file stays visible and keeps its number, because it must be replaced", () => {
+  const image = (number, value) => ({ node: `${number}`, widget: "image", kind: "image", role: "image", value, label: `Image ${number}` }),
+    fields = [image(1, "a.png"), { ...image(2, ""), number: 2 }, { ...image(3, "c.png"), number: 3, optional: true }],
+    form = formModel({ source: { take: "1" }, response: { fields, others: [] }, entry: {} }, { mode: "variations" }),
+    plan = planTake(form, { overrides: {}, film: { ratio: 1 }, prompt: "", ratioOf: () => 1 }),
+    shown = form.files.filter((field) => !isBehindAdd(plan, field));
+  assert.equal(shown.map((field) => fileLabel(plan, field)).join(), "Image 1,Image 2,Image 3");
+});
