@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 const { fitSize, framesFor } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
 const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
-const { fileLabel, isBehindAdd, nextOffers, planTake, requestOf, unreviewedTexts } = await import(
+const { fileLabel, isBehindAdd, nextOffers, planTake, requestOf, sharedFiles, unreviewedTexts } = await import(
   pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`)
 );
 
@@ -116,4 +116,13 @@ test("a take's deleted file stays visible and keeps its number, because it must 
     plan = planTake(form, { overrides: {}, film: { ratio: 1 }, prompt: "", ratioOf: () => 1 }),
     shown = form.files.filter((field) => !isBehindAdd(plan, field));
   assert.equal(shown.map((field) => fileLabel(plan, field)).join(), "Image 1,Image 2,Image 3");
+});
+
+test("Queue shots doesn't list an optional start image among the files that every shot gets", () => {
+  const frame = (role) => ({ node: "1", widget: role, kind: "image", role, value: "", label: role, optional: true }),
+    response = { fields: [], others: [], offers: [frame("start_image"), frame("end_image")] },
+    form = formModel({ source: { template: "text.json" }, response, entry: {} }),
+    files = { "image start_image 0": { value: "a.png" }, "image end_image 0": { value: "b.png" } },
+    plan = planTake(form, { overrides: { files }, film: { ratio: 1 }, prompt: "", ratioOf: () => 1 });
+  assert.deepEqual(sharedFiles(form, plan), [form.files[1]]);
 });
