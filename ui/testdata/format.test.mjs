@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
 const { fitSize, framesFor } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
+const { toStored } = await import(pathToFileURL(`${process.env.DESK}/js/film/carry-over.js`));
 const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
 const { fileLabel, isBehindAdd, nextOffers, planTake, requestOf, sharedFiles, unreviewedTexts } = await import(
   pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`)
@@ -125,4 +126,12 @@ test("Queue shots doesn't list an optional start image among the files that ever
     files = { "image start_image 0": { value: "a.png" }, "image end_image 0": { value: "b.png" } },
     plan = planTake(form, { overrides: { files }, film: { ratio: 1 }, prompt: "", ratioOf: () => 1 });
   assert.deepEqual(sharedFiles(form, plan), [form.files[1]]);
+});
+
+test("optional files don't count among the inputs that are remembered for a saved workflow", () => {
+  const file = (kind, widget, rest) => ({ node: "1", widget, kind, role: kind, value: "", label: widget, ...rest }),
+    fields = [file("image", "image_1"), file("image", "image_2", { number: 2, optional: true })],
+    offers = [file("image", "last_frame", { role: "end_image", optional: true }), file("audio", "audio_1", { number: 1, optional: true })],
+    form = formModel({ source: { template: "workflows/Mine.json" }, response: { fields, others: [], offers }, entry: {} });
+  assert.deepEqual(toStored(form, { values: {}, files: {} }, {}).inputs, ["image"]);
 });

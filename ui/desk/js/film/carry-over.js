@@ -48,7 +48,7 @@ export const toStored = (form, overrides, film) => ({
   template: form.entry.file,
   makes: form.entry.makes,
   files: filterEntries(overrides.files, (slot) => form.files.some((field) => field.slot === slot)),
-  inputs: form.files.filter(({ isAdded }) => !isAdded).map(({ kind }) => kind),
+  inputs: form.files.filter(({ isAdded, isOffer, number }) => !isAdded && !isOffer && !number).map(({ kind }) => kind),
   roles: form.files.filter(({ optional }) => !optional).map(({ role = "" }) => role),
   model: form.response.model,
   format: JSON.stringify(film),
