@@ -139,6 +139,16 @@ func TestSavedCopyOfATakeWithoutItsSampleWorksOnFilm(t *testing.T) {
 	w.wantReferences(w.create(200, `"template":"workflows/Mine.json"`+fileValues("3 refs.image_3 c")).Jobs[0], "0a 1c")
 }
 
+func TestSavedWorkflowOnlyLeavesOutSamples(t *testing.T) {
+	w := openWithReferences(t)
+	w.post(bob, "/userdata/workflows%2FCopy.json", referencesTemplate).want(t, 200)
+	w.wantReferences(w.create(200, `"template":"workflows/Copy.json"`+fileValues("1 image a")).Jobs[0], "0a")
+
+	w.post(bob, "/userdata/workflows%2FMine.json", strings.NewReplacer("first.png", "a", "second.png", "deleted.png").Replace(referencesTemplate)).want(t, 200)
+	w.wantFiles("template=workflows/Mine.json", "Image=a, Image 2=, +Image 3, +Image 4")
+	w.refused(400, `"template":"workflows/Mine.json"`, "Choose an image for")
+}
+
 func TestEditedFormHasOptionalFilesOnlyIfItListsThem(t *testing.T) {
 	w := openWithReferences(t)
 	edit := func(fields ...classroom.FormField) {

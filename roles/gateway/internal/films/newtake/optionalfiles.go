@@ -58,7 +58,7 @@ func (src *source) isOptionalFile(f field) bool {
 }
 
 // optionalField returns an optional file's field. An empty one is identified by its socket. A sample that the user
-// doesn't have is left out, but a take's missing file must be replaced.
+// doesn't have is left out, but any other missing file must be replaced.
 func (s *Service) optionalField(user cluster.User, src *source, o templates.OptionalFile) field {
 	f := field{Field: templates.Field{Node: o.Loader.Sockets[0].Node, Widget: o.Loader.Sockets[0].Name, Kind: o.Kind}}
 	if o.Filled {
@@ -69,10 +69,16 @@ func (s *Service) optionalField(user cluster.User, src *source, o templates.Opti
 		label += ": " + f.Label
 	}
 	f.Label, f.Role, f.Number, f.Optional = label, o.Role, o.Number, true
-	if !src.isTake() && s.lacksFile(user, f, f.Value) {
+	if s.lacksFile(user, f, f.Value) && s.hasOnlySamples(user, src) {
 		f.Value = ""
 	}
 	return f
+}
+
+// hasOnlySamples reports whether a source is a template, or a saved workflow that names none of the user's files.
+func (s *Service) hasOnlySamples(user cluster.User, src *source) bool {
+	isOwn := func(f field) bool { return f.Kind.IsFile() && f.Value != "" && !s.lacksFile(user, f, f.Value) }
+	return !src.isTake() && (!src.saved || !slices.ContainsFunc(src.allFields(), isOwn))
 }
 
 // withoutOptionalFiles returns the values that setOptionalFiles doesn't handle.
