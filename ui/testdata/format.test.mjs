@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
 const { fitSize, framesFor } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
-const { toStored } = await import(pathToFileURL(`${process.env.DESK}/js/film/carry-over.js`));
+const { forAnotherShot, toStored } = await import(pathToFileURL(`${process.env.DESK}/js/film/carry-over.js`));
 const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
 const { fileLabel, isBehindAdd, nextOffers, planTake, requestOf, sharedFiles, unreviewedTexts } = await import(
   pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`)
@@ -134,4 +134,9 @@ test("optional files don't count among the inputs that are remembered for a save
     offers = [file("image", "last_frame", { role: "end_image", optional: true }), file("audio", "audio_1", { number: 1, optional: true })],
     form = formModel({ source: { template: "workflows/Mine.json" }, response: { fields, others: [], offers }, entry: {} });
   assert.deepEqual(toStored(form, { values: {}, files: {} }, {}).inputs, ["image"]);
+});
+
+test("another shot gets the references, but not as its first or last frame", () => {
+  const files = Object.fromEntries(["start_image", "end_image", "image"].map((role) => [`image ${role} 0`, { reference: true }]));
+  assert.deepEqual(Object.keys(forAnotherShot({ files }).files), ["image image 0"]);
 });

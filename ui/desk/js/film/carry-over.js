@@ -22,6 +22,7 @@ import { isFormatField, ownFile, ownSeconds, promptFieldOf } from "../form/take-
 /** @typedef {Overrides & Context} Stored */
 
 export const startSlot = "image start_image 0";
+const endSlot = "image end_image 0";
 
 /** @type {<T>(object: Record<string, T> | undefined, keeps: (key: string, value: T) => unknown) => Record<string, T>} */
 const filterEntries = (object, keeps) => Object.fromEntries(Object.entries(object ?? {}).filter(([key, value]) => keeps(key, value)));
@@ -58,10 +59,10 @@ export const toStored = (form, overrides, film) => ({
 /** The change that returns a take to its film's format. */
 export const filmsFormat = { ratio: null, fps: null, custom: undefined };
 
-/** @type {<T extends Overrides>(overrides: T) => T} Of a shot's files, only named references go with it, and never as the start image. */
+/** @type {<T extends Overrides>(overrides: T) => T} Of a shot's files, only named references go with it, and never as its first or last frame. */
 export const forAnotherShot = (overrides) => ({
   ...overrides,
-  files: filterEntries(overrides.files, (slot, input) => input?.reference && slot !== startSlot),
+  files: filterEntries(overrides.files, (slot, input) => input?.reference && slot !== startSlot && slot !== endSlot),
 });
 
 /** @type {(stored: Stored, form: Form) => Stored} Saving a new value in ComfyUI replaces one that was set in the bar. */
