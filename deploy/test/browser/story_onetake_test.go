@@ -149,8 +149,9 @@ func (s *oneTakeStory) addShot(t *testing.T, p *browser.Page, continues bool) {
 		p.Click("^Continue from last frame$")
 		wait(p, `.prompt-bar:not([aria-busy]) .file[title^="Last frame"]`)
 		if s.frameOnly {
-			chooseTemplate(p, s.templates.imageToVideo)
 			p.Click("^Use only the frame$")
+			chooseTemplate(p, s.templates.imageToVideo)
+			p.WaitText("Starts from the frame only.")
 		}
 	} else {
 		if waitForBar(p); len(s.chosen) > 0 {
