@@ -306,7 +306,7 @@ func (s *oneTakeStory) check(t *testing.T, p *browser.Page) {
 	}
 }
 
-// checkRender selects Render cut. Each clip's first frame must be closer to the wanted version than to any other.
+// checkRender selects Render cut. The end of each clip must be closer to the wanted version than to any other.
 func (s *oneTakeStory) checkRender(t *testing.T, p *browser.Page) {
 	t.Helper()
 	if p.Text(`document.querySelector(".render-cut").dataset.render`) != "done" {
@@ -333,10 +333,11 @@ func (s *oneTakeStory) checkRender(t *testing.T, p *browser.Page) {
 	rendered, total := framesOf(film), 0
 	for i, clip := range s.savedCut(t).Clips {
 		total += clip.Out - clip.In
-		last, wanted := rendered[total-1], s.wanted[s.chosen[i]]
-		own := difference(last, framesOf(wanted)[clip.Out-1])
+		back := min(2, clip.Out-clip.In) // At a join, the last frame comes from the next clip.
+		last, wanted := rendered[total-back], s.wanted[s.chosen[i]]
+		own := difference(last, framesOf(wanted)[clip.Out-back])
 		for _, other := range s.versions[s.chosen[i]] {
-			if other.ID != wanted.ID && difference(last, framesOf(other)[clip.Out-1]) < own {
+			if other.ID != wanted.ID && difference(last, framesOf(other)[clip.Out-back]) < own {
 				t.Errorf("clip %d of the rendered film shows %+v, not %+v", i+1, other, wanted)
 			}
 		}
