@@ -17,7 +17,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
-// stackNode stands in for a model that takes references. It is registered as a core node, because a pack's would need preparing.
+// stackNode simulates a model that takes references. It is registered as a core node, because a pack's would need preparing.
 const stackNode = `
 import nodes
 import torch

@@ -15,7 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// Start is what a continued shot begins with.
+// Start holds a continued shot's first frame and lead-in.
 type Start struct {
 	Image  string // the file of its first frame
 	LeadIn LeadIn // zero if it has only that frame
