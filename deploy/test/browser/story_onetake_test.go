@@ -335,9 +335,9 @@ func (s *oneTakeStory) checkRender(t *testing.T, p *browser.Page) {
 		total += clip.Out - clip.In
 		back := min(2, clip.Out-clip.In) // At a join, the last frame comes from the next clip.
 		last, wanted := rendered[total-back], s.wanted[s.chosen[i]]
-		own := difference(last, framesOf(wanted)[clip.Out-back])
+		own := framesOf(wanted)[clip.Out-back]
 		for _, other := range s.versions[s.chosen[i]] {
-			if other.ID != wanted.ID && difference(last, framesOf(other)[clip.Out-back]) < own {
+			if other.ID != wanted.ID && isCloserTo(last, framesOf(other)[clip.Out-back], own) {
 				t.Errorf("clip %d of the rendered film shows %+v, not %+v", i+1, other, wanted)
 			}
 		}
@@ -345,6 +345,19 @@ func (s *oneTakeStory) checkRender(t *testing.T, p *browser.Page) {
 	if len(rendered) != total {
 		t.Errorf("the rendered film has %d frames, want %d", len(rendered), total)
 	}
+}
+
+// isCloserTo reports whether an image is more like a than b. It compares only the bytes in which they clearly differ,
+// because two random seeds can give colours that are closer to each other than the encoder's noise.
+func isCloserTo(image, a, b string) bool {
+	const noise = 16
+	lead := 0.0
+	for i := range len(image) {
+		if difference(a[i:i+1], b[i:i+1]) > noise {
+			lead += difference(image[i:i+1], b[i:i+1]) - difference(image[i:i+1], a[i:i+1])
+		}
+	}
+	return lead > noise
 }
 
 func (s *oneTakeStory) fiveDrafts(t *testing.T, p *browser.Page) {
