@@ -9,14 +9,18 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/internal/stages"
 )
 
 // WorkOf measures a prompt for the estimator. A draft and its full render each have a family of their own, and
-// the whole workflow's size. A lead-in keeps the family, and adds its frames.
+// the whole workflow's size. A lead-in keeps the family, and adds its frames. Optional files keep it too.
 func WorkOf(g *workflow.Graph) jobs.Work {
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(stages.OwnClasses(g), g.Models()))))
+	for _, loader := range saved.LoaderNodes {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == loader.Class })
+	}
 	family := sha256.Sum256([]byte(strings.Join(names, "\n")))
 	g = stages.WholeGraph(g)
 	size, sampling := g.EstimatedSize(), g.Sampling()
