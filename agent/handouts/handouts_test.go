@@ -177,6 +177,9 @@ func TestRunsBecomeSteps(t *testing.T) {
 			if page {
 				req.ExtraData = json.RawMessage(fmt.Sprintf(`{"extra_pnginfo":{"workflow":{"nodes":[{"type":"LoadImage","widgets_values":["plate.png",%d,%q]}]}}}`, n, text))
 			}
+			if text == "continued" {
+				req.ExtraData = bytes.Replace(req.ExtraData, []byte("extra_pnginfo"), []byte(comfy.CanvasKey), 1)
+			}
 			body, hash, err := comfy.PackRequest(req)
 			if err != nil {
 				t.Fatal(err)
@@ -217,9 +220,10 @@ func TestRunsBecomeSteps(t *testing.T) {
 		l.down.Store(false)
 		time.Sleep(2 * tryAgain)
 		synctest.Wait()
+		run("instructor", "continued", true)
 		do(&classroom.SetLesson{Undo: true})
 		run("instructor", "after", true)
-		if d := cmp.Diff(want+"Light 3: \"while no gateway looked\" 1\n", steps()); d != "" {
+		if d := cmp.Diff(want+"Light 3: \"while no gateway looked\" 1\nLight 4: \"continued\" 1\n", steps()); d != "" {
 			t.Error(d)
 		}
 	})

@@ -3,15 +3,15 @@ package handouts
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
@@ -97,12 +97,8 @@ func (d *Desk) step(ctx context.Context, l *classroom.Lesson, j *jobs.Job) error
 	if err != nil {
 		return err
 	}
-	var extra struct {
-		Info struct {
-			Workflow json.RawMessage `json:"workflow"`
-		} `json:"extra_pnginfo"`
-	}
-	if json.Unmarshal(e.Prompt.ExtraData, &extra) != nil || rawjson.Begins(extra.Info.Workflow) != '{' {
+	flow := comfy.Canvas(e.Prompt.ExtraData)
+	if flow == nil {
 		return nil
 	}
 	graph, err := workflow.ParseGraph(e.Prompt.Prompt)
@@ -113,13 +109,16 @@ func (d *Desk) step(ctx context.Context, l *classroom.Lesson, j *jobs.Job) error
 	if slices.Contains(l.Forms, form) {
 		return nil
 	}
-	p, err := d.pack(extra.Info.Workflow, e.Prompt.Prompt)
+	p, err := d.pack(flow, e.Prompt.Prompt)
 	if err != nil {
 		return err
 	}
 	h := classroom.Handout{Name: l.Name, Data: p.packed, Size: p.size, Inputs: p.inputs}
 	if p.keysRemoved { // The instructor and the participants both see the note.
 		h.Note = "API keys were removed from this step."
+	}
+	if comfy.Workflow(e.Prompt.ExtraData) == nil {
+		h.Note = strings.TrimSpace("This step continued another video, which isn't included. " + h.Note)
 	}
 	return cluster.Commit(ctx, d.Propose.As(string(d.Own)), &classroom.HandOut{Handout: h, Lesson: l.Since, Form: form})
 }

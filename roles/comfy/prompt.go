@@ -170,6 +170,18 @@ func Workflow(extraData json.RawMessage) json.RawMessage {
 	return extra.Info.Workflow
 }
 
+// CanvasKey holds a continued shot's extra_pnginfo in its extra_data, because that workflow lacks the shot's start.
+const CanvasKey = "workshop_canvas"
+
+// Canvas is Workflow, but also finds the one under CanvasKey.
+func Canvas(extraData json.RawMessage) json.RawMessage {
+	extra, _ := rawjson.ParseObject(extraData) // Anything but an object has no members.
+	if info, found := extra.Lookup(CanvasKey); found {
+		extraData = rawjson.Object{{Key: "extra_pnginfo", Value: info}}.Bytes()
+	}
+	return Workflow(extraData)
+}
+
 // SafePromptID reports whether an id may be used as one: it ends up in paths,
 // logs and map keys.
 func SafePromptID(id string) bool {

@@ -130,5 +130,5 @@ func (f *Finder) queued(ctx context.Context, j *jobs.Job) []byte {
 	if err != nil {
 		return nil
 	}
-	return widgets.Reopenable(comfy.Workflow(e.Prompt.ExtraData))
+	return widgets.Reopenable(comfy.Canvas(e.Prompt.ExtraData))
 }

@@ -36,6 +36,7 @@ func TestNewestSavedOrQueuedWorkflowIsFound(t *testing.T) {
 		{"a page's job", queue("2", `{"extra_pnginfo":{"workflow":{"id":"queued"}}}`), `{"id":"queued"}`},
 		{"a save with a byte order mark", save("ann", "workflows/a.json", "\ufeff"+`{"id":"later"}`), `{"id":"later"}`},
 		{"its deletion", &files.DeleteDoc{User: "ann", Path: "workflows/a.json"}, `{"id":"queued"}`},
+		{"a continued shot", queue("3", `{"`+comfy.CanvasKey+`":{"workflow":{"id":"continued"}}}`), `{"id":"continued"}`},
 		{"an invalid save", save("ann", "workflows/a.json", `{`), ""},
 	} {
 		w.Commit(step.command)

@@ -51,7 +51,7 @@ func (h *Handler) source(ctx context.Context, e *entry) (out workflowSource, err
 	if err != nil {
 		return out, cluster.Errorf(cluster.Unavailable, "This take's workflow can't be loaded right now. The machine that stores it may be offline. Try again in a minute.")
 	}
-	flow := stages.Canvas(job.Prompt.ExtraData)
+	flow := comfy.Canvas(job.Prompt.ExtraData)
 	graph, err := workflow.ParseGraph(job.Prompt.Prompt)
 	switch {
 	case err != nil || rawjson.Begins(flow) != '{':

@@ -30,8 +30,7 @@ type LeadIn struct {
 }
 
 const (
-	startKey  = "workshop_replaced" // like movedKey, for the inputs that WithStart replaces
-	canvasKey = "workshop_canvas"   // in extra_data: its extra_pnginfo, which lacks the start
+	startKey = "workshop_replaced" // like movedKey, for the inputs that WithStart replaces
 
 	startPrefix = "workshop_continue_"
 	imageNode   = startPrefix + "image"
@@ -131,7 +130,7 @@ func WithStart(req comfy.PromptRequest, start Start) (comfy.PromptRequest, error
 		e.relink(join.ID, "video_latent", e.add(fmt.Sprint(pictureNode, i+1), "LTXVImgToVideoInplace",
 			values{"vae": linkOf(p.upscaler, "vae"), "image": pictures, "latent": p.latents[i], "strength": 1, "bypass": false}))
 	}
-	req.Prompt, req.ExtraData = e.Bytes(), renameMember(req.ExtraData, "extra_pnginfo", canvasKey)
+	req.Prompt, req.ExtraData = e.Bytes(), renameMember(req.ExtraData, "extra_pnginfo", comfy.CanvasKey)
 	return req, nil
 }
 
@@ -208,7 +207,7 @@ func WithoutStart(req comfy.PromptRequest) (comfy.PromptRequest, Start) {
 	if err != nil {
 		return req, Start{}
 	}
-	req.Prompt, req.ExtraData = undo(req.Prompt, startKey, isStartNode), renameMember(req.ExtraData, canvasKey, "extra_pnginfo")
+	req.Prompt, req.ExtraData = undo(req.Prompt, startKey, isStartNode), renameMember(req.ExtraData, comfy.CanvasKey, "extra_pnginfo")
 	if loader, added := g.Node(imageNode); added {
 		return req, Start{textOf(loader, "image"), LeadInOf(g)}
 	}
@@ -230,11 +229,6 @@ func LeadInOf(g *workflow.Graph) LeadIn {
 	}
 	_, hasSound := g.Node(openingNode + "1")
 	return LeadIn{textOf(loader, "file"), extra + 1, fps, hasSound}
-}
-
-// Canvas is comfy.Workflow, but also finds a workflow that WithStart has set aside.
-func Canvas(extra json.RawMessage) json.RawMessage {
-	return comfy.Workflow(renameMember(extra, canvasKey, "extra_pnginfo"))
 }
 
 // OwnClasses returns the classes of a prompt's nodes, apart from those that WithStart and Join add.

@@ -54,7 +54,7 @@ func TestStartKeepsTheLengthAndCanBeUndone(t *testing.T) {
 			if frames := g.DeliveredSize().Frames; frames != 49 || ran["pin1"] || ran["pin2"] || ran[added+"sound1"] != tc.lead.Sound {
 				t.Errorf("it delivers %d frames and runs %v", frames, ran)
 			}
-			if comfy.Workflow(req.ExtraData) != nil || stages.Canvas(req.ExtraData) == nil {
+			if comfy.Workflow(req.ExtraData) != nil || comfy.Canvas(req.ExtraData) == nil {
 				t.Errorf("the canvas workflow isn't set aside in %s", req.ExtraData)
 			}
 			draft, err := stages.Draft(req)

@@ -40,7 +40,7 @@ func (s *Service) buildCommand(ctx context.Context, r Request, w checked) (*jobs
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Known.CheckModelLinks(needed, func() json.RawMessage { return comfy.Workflow(req.ExtraData) }); err != nil {
+	if err := s.Known.CheckModelLinks(needed, func() json.RawMessage { return comfy.Canvas(req.ExtraData) }); err != nil {
 		return nil, err
 	}
 	if r.Source != nil {

@@ -75,7 +75,7 @@ func (s *Service) claimShot(ctx context.Context, job *Job) error {
 
 // defaultTitle names a job whose workflow has no name.
 func defaultTitle(req *comfy.PromptRequest, classes []string) string {
-	if comfy.Workflow(req.ExtraData) != nil {
+	if comfy.Canvas(req.ExtraData) != nil {
 		return shots.UnsavedTitle
 	}
 	for _, c := range classes {
