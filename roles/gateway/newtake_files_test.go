@@ -167,4 +167,10 @@ func TestEditedFormHasOptionalFilesOnlyIfItListsThem(t *testing.T) {
 
 	edit(append(fields, classroom.FormField{Node: "3", Widget: "refs.image_1", Label: "Optional images"})...)
 	w.wantFiles("template=own", "Person=, Image 2: Place=?, +Image 3, +Image 4")
+
+	edit(append(fields, classroom.FormField{Node: "3", Widget: "refs.image_1", Label: "Prop"})...)
+	w.until("the offer is renamed", func() bool { return strings.Contains(w.get(bob, "/workshop/new?template=own").body, "Prop") })
+	w.wantFiles("template=own", "Person=, Image 2: Place=?, +Image 3: Prop, +Image 4: Prop")
+	take = w.finish(w.create(200, `"template":"own"`+fileValues("1 image a", "2 image b", "3 refs.image_2 c")).Jobs[0]).ID
+	w.wantFiles("take="+take, "Image=a, Image 2: Prop=b?, Image 3: Prop=c?, +Image 4: Prop")
 }

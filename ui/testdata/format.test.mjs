@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
 const { fitSize, framesFor } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
-const { forAnotherShot, toStored } = await import(pathToFileURL(`${process.env.DESK}/js/film/carry-over.js`));
+const { droppedFilesWarning, forAnotherShot, toStored } = await import(pathToFileURL(`${process.env.DESK}/js/film/carry-over.js`));
 const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
 const { fileLabel, isBehindAdd, nextOffers, planTake, requestOf, sharedFiles, unreviewedTexts } = await import(
   pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`)
@@ -134,6 +134,16 @@ test("optional files don't count among the inputs that are remembered for a save
     offers = [file("image", "last_frame", { role: "end_image", optional: true }), file("audio", "audio_1", { number: 1, optional: true })],
     form = formModel({ source: { template: "workflows/Mine.json" }, response: { fields, others: [], offers }, entry: {} });
   assert.deepEqual(toStored(form, { values: {}, files: {} }, {}).inputs, ["image"]);
+});
+
+test("a file is named if its workflow loses the field for it", () => {
+  const offers = [{ node: "1", widget: "audio_1", kind: "audio", role: "audio", value: "", number: 1, optional: true }],
+    formOf = (file, offers) => formModel({ source: { template: file }, response: { fields: [], others: [], offers }, entry: { file } }),
+    files = { "audio audio 0": { label: "Voice.wav" }, "image start_image 0": { label: "For another workflow" } },
+    stored = { ...toStored(formOf("talk.json", offers), { values: {}, files }, {}), files };
+  assert.equal(droppedFilesWarning(stored, formOf("talk.json", [])), "This workflow has changed, and no longer takes Voice.wav.");
+  assert.equal(droppedFilesWarning(stored, formOf("talk.json", offers)), undefined);
+  assert.equal(droppedFilesWarning(stored, formOf("other.json", [])), undefined);
 });
 
 test("another shot gets the references, but not as its first or last frame", () => {

@@ -34,9 +34,17 @@ func (f Form) withoutOffers() Form {
 	return f
 }
 
-// Permitted returns the optional files that a template's form allows. An edited one allows only the roles that it lists.
-func (f Form) Permitted(files []OptionalFile) []OptionalFile {
-	return slices.DeleteFunc(slices.Clone(files), func(o OptionalFile) bool {
-		return f.Source == FormEdited && !slices.ContainsFunc(f.Fields, func(field Field) bool { return field.isOffer && field.Role == o.Role })
-	})
+// Permitted returns the optional files that a template's form allows. An edited one allows only the roles that it lists,
+// and may name them.
+func (f Form) Permitted(files []OptionalFile) (permitted []OptionalFile) {
+	for _, o := range files {
+		at := slices.IndexFunc(f.Fields, func(field Field) bool { return field.isOffer && field.Role == o.Role })
+		if at >= 0 && f.Fields[at].Label != offerLabels[o.Role] {
+			o.Name = f.Fields[at].Label
+		}
+		if at >= 0 || f.Source != FormEdited {
+			permitted = append(permitted, o)
+		}
+	}
+	return permitted
 }

@@ -20,7 +20,8 @@ type OptionalFile struct {
 	Targets []saved.Target // the inputs of the prompt that get the file
 	Kind    FieldKind
 	Role    FieldRole
-	Number  int // by which the model knows it if all earlier ones are filled; 0 for a frame
+	Number  int    // by which the model knows it if all earlier ones are filled; 0 for a frame
+	Name    string // that the instructor gave its role; "" if none
 }
 
 // Label returns a name such as "End image" or "Image 3".

@@ -81,6 +81,15 @@ function withoutOutdated(stored, form) {
   };
 }
 
+/** @type {(stored: Stored | undefined, form: Form) => string | undefined} Names the chosen files whose fields their workflow has lost since. */
+export function droppedFilesWarning({ template, files, replaced = {} } = {}, form) {
+  const isDropped = (/** @type {string} */ slot) => files[slot] && slot in replaced && !form.files.some((field) => field.slot === slot),
+    slots = template === form.entry.file ? Object.keys(files ?? {}).filter(isDropped) : [];
+  return slots.length
+    ? `This workflow has changed, and no longer takes ${slots.map((slot) => files[slot].label).join(" or ")}.`
+    : undefined;
+}
+
 /** @type {(stored: Stored) => Stored} Leaves out the choices that only restored its workflow's own values. */
 export const forAnotherWorkflow = (stored) => ({
   ...stored,

@@ -65,8 +65,13 @@ func (s *Service) optionalField(user cluster.User, src *source, o templates.Opti
 		f, _ = src.fieldFor(fileInput(o.Loader))
 	}
 	label := o.Label()
-	if o.Number > 0 && f.Label != "" && !strings.EqualFold(strings.TrimRight(f.Label, " 0123456789"), string(o.Kind)) {
+	switch {
+	case o.Number == 0:
+		label = cmp.Or(o.Name, label)
+	case f.Label != "" && !strings.EqualFold(strings.TrimRight(f.Label, " 0123456789"), string(o.Kind)):
 		label += ": " + f.Label
+	case o.Name != "":
+		label += ": " + o.Name
 	}
 	f.Label, f.Role, f.Number, f.Optional = label, o.Role, o.Number, true
 	if s.lacksFile(user, f, f.Value) && s.hasOnlySamples(user, src) {
