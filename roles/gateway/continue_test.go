@@ -1,17 +1,23 @@
 package gateway_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/internal/stages"
 	"github.com/ahelme/comfyume/roles/mediatest"
 )
@@ -58,9 +64,11 @@ func withLTX(t *testing.T, info []byte) []byte {
 }
 
 // newLTXFilmmaker makes every shot with ltxPrompt, and continues with motion and sound.
-func newLTXFilmmaker(t *testing.T) *filmmaker {
+func newLTXFilmmaker(t *testing.T) *filmmaker { return newLTXFilmmakerWith(t, options{}) }
+
+func newLTXFilmmakerWith(t *testing.T, o options) *filmmaker {
 	video := mediatest.Clip{Frames: filmmakerFrames, Width: 64, Height: 36, AudioSeconds: 0.35}.Bytes(t)
-	f := newFilmmaker(t, video, options{})
+	f := newFilmmaker(t, video, o)
 	var q struct {
 		ID string `json:"prompt_id"`
 	}
@@ -142,6 +150,111 @@ func TestLeadInFollowsTheRequest(t *testing.T) {
 	f.send("takes/remove", map[string]any{"ids": []string{plain}})
 	if _, start = f.queueStart(map[string]any{"take": take, "new_seeds": true}); start != first {
 		t.Errorf("after its source was deleted, a variation has %+v, want %+v", start, first)
+	}
+}
+
+// draftWithoutLeadIn continues the first take as a draft, and deletes that draft's lead-in under My files.
+func (f *filmmaker) draftWithoutLeadIn() (draft string, start stages.Start) {
+	f.t.Helper()
+	job, start := f.queueStart(map[string]any{"take": f.ltx.wanted, "values": f.frameOf(f.ltx.wanted, -1), "continue_motion": true})
+	draft = f.finish(job.ID.Prompt).wanted
+	if page := f.get(ann, "/workshop/files").want(f.t, 200).body; strings.Count(page, "Working file of a continued shot") != 1 || strings.Count(page, ">Upload<") != 1 {
+		f.t.Errorf("My files should list the frame as an upload, and the lead-in as a working file: %s", page)
+	}
+	in := job.Inputs[slices.IndexFunc(job.Inputs, func(in jobs.Input) bool { return in.Value == start.LeadIn.File })]
+	f.do(&files.Remove{User: ann, Files: []files.Picked{{Ref: in.Ref, Place: files.PlaceOfValue(in.Value)}}})
+	return draft, start
+}
+
+func TestFullRenderExtractsADeletedLeadInAgain(t *testing.T) {
+	f := newLTXFilmmaker(t)
+	draft, want := f.draftWithoutLeadIn()
+	if form := f.get(ann, "/workshop/new?in_full=1&take="+draft).want(t, 200).body; strings.Contains(form, "deleted") {
+		t.Errorf("the form warns of a file that can be extracted again: %s", form)
+	}
+	if _, got := f.queueStart(map[string]any{"take": draft, "in_full": true, "alone": true}); got != want {
+		t.Errorf("the full render has %+v, want %+v", got, want)
+	}
+}
+
+func TestContinuingADeletedTakeSaysWhatIsGone(t *testing.T) {
+	f := newLTXFilmmaker(t)
+	draft, start := f.draftWithoutLeadIn()
+	f.send("takes/remove", map[string]any{"ids": []string{f.ltx.wanted}})
+	if reply := f.post(ann, "/workshop/frames", fmt.Sprintf(`{"take":%q,"frame":-1}`, f.ltx.wanted)).want(t, 404).body; !strings.Contains(reply, "was deleted. Choose another frame") {
+		t.Errorf("extracting its frame answers %s", reply)
+	}
+	if reply := f.post(ann, "/workshop/new", fmt.Sprintf(`{"take":%q,"in_full":true}`, draft)).want(t, 409).body; !strings.Contains(reply, "continued from were deleted") {
+		t.Errorf("the full render answers %s", reply)
+	}
+	if _, got := f.queueStart(map[string]any{"take": draft, "new_seeds": true}); got != (stages.Start{Image: start.Image}) {
+		t.Errorf("a variation has %+v, want only the frame", got)
+	}
+}
+
+func TestViewerExtractsNoLeadIn(t *testing.T) {
+	f := newLTXFilmmaker(t)
+	draft, _ := f.draftWithoutLeadIn()
+	at, before := f.look(ann, signin.Identity{}), f.log.commits()
+	start := url.QueryEscape(fmt.Sprintf(`{"take":%q,"frame":-1}`, draft))
+	for query, want := range map[string]string{"": `"used":true`, "&continue_motion=true&start=" + start: `"used":true`, "&in_full=1": `"finishes":true`} {
+		if form := f.ask(ask{method: "GET", target: at + "/workshop/new?take=" + draft + query}).want(t, 200).body; !strings.Contains(form, want) {
+			t.Errorf("with %q, a viewer's form lacks %s: %s", query, want, form)
+		}
+	}
+	f.ask(ask{method: "POST", target: at + "/workshop/new", body: fmt.Sprintf(`{"take":%q,"in_full":true}`, draft)}).want(t, 403)
+	if changes := f.log.commits() - before; changes != 0 {
+		t.Errorf("viewing made %d changes", changes)
+	}
+}
+
+// offloadingStore can't open one blob, as if it were in a bucket that is down.
+type offloadingStore struct {
+	blob.Store
+	unreachable *atomic.Value
+}
+
+func (s offloadingStore) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
+	if s.unreachable.Load() == string(ref) {
+		return nil, cluster.Errorf(cluster.Unavailable, "The backup bucket can't be reached.")
+	}
+	return s.Store.Open(ctx, ref)
+}
+
+// A job must never fall back to the single frame because of a passing problem.
+func TestLeadInThatCannotBeSavedRefusesTheJob(t *testing.T) {
+	var isFull atomic.Bool
+	var unreachable atomic.Value
+	f := newLTXFilmmakerWith(t, options{
+		store: func(s blob.Store) blob.Store { return offloadingStore{s, &unreachable} },
+		room: func(_ *world, u cluster.User, n int64) error {
+			if isFull.Load() && n > 0 {
+				return files.Used{Inputs: 1e6}.Over(u, n, 1e6)
+			}
+			return nil
+		},
+	})
+	draft, want := f.draftWithoutLeadIn()
+	refused := func(status int, reason string) {
+		t.Helper()
+		for _, kind := range []string{"new_seeds", "in_full"} {
+			if reply := f.post(ann, "/workshop/new", fmt.Sprintf(`{"take":%q,%q:true}`, draft, kind)); reply.status != status || !strings.Contains(reply.body, reason) {
+				t.Errorf("%s: got %d %s, want %d and %q", kind, reply.status, reply.body, status, reason)
+			}
+		}
+		f.get(ann, "/workshop/new?take="+draft).want(t, 200)
+	}
+	isFull.Store(true)
+	refused(429, "this shot continues. Not enough storage.")
+	isFull.Store(false)
+	unreachable.Store(f.files[f.ltx.wanted].sum)
+	refused(503, "backup bucket")
+	if open, rows := f.waiting(); len(open)+len(rows) > 0 {
+		t.Errorf("%d jobs were queued", len(open)+len(rows))
+	}
+	unreachable.Store("")
+	if _, got := f.queueStart(map[string]any{"take": draft, "new_seeds": true}); got != want {
+		t.Errorf("once the bucket is back, a variation has %+v, want %+v", got, want)
 	}
 }
 

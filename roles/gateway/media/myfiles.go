@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -53,9 +54,12 @@ func (m *Store) FilesPage(c *web.Call) {
 	}
 	var rows []myFile
 	for _, f := range all[:min(len(all), maxListed)] {
-		kind := "Result"
-		if f.Place.Area == files.Input {
-			kind = "Upload"
+		kind := "Upload"
+		switch {
+		case f.Place.Area != files.Input:
+			kind = "Result"
+		case m.isLeadIn(c.User, &f):
+			kind = "Working file of a continued shot"
 		}
 		name := f.Place.Name
 		if f.Place.Subfolder != "" {
@@ -81,6 +85,14 @@ func (m *Store) FilesPage(c *web.Call) {
 		return
 	}
 	filesPage()(c, content.Bytes())
+}
+
+// isLeadIn reports whether an upload is a video that was extracted from another.
+func (m *Store) isLeadIn(u cluster.User, upload *files.File) (is bool) {
+	m.cfg.Files(func(t *files.Table) {
+		is = strings.HasSuffix(upload.Place.Name, ".mov") && lineage.IsFrame(t, u, upload.Ref)
+	})
+	return is
 }
 
 // largest are a person's results and uploads.

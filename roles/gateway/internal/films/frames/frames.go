@@ -152,7 +152,11 @@ func describeSource(record *lineage.Record, source lineage.Take, cropped bool) (
 // source returns the take, or an upload as a take without an ID.
 func (s *Service) source(c *web.Call, r Request) (lineage.Take, error) {
 	if r.Take != "" {
-		return s.Takes.Source(c, r.Take)
+		take, err := s.Takes.Source(c, r.Take)
+		if cluster.CodeOf(err) == cluster.NotFound {
+			err = cluster.Errorf(cluster.NotFound, "The take that this frame comes from was deleted. Choose another frame, or select Variations on a take that already uses this one.")
+		}
+		return take, err
 	}
 	f, ok := s.Media.UserFile(c.User, r.Upload)
 	if !ok || f.Place.Area != files.Input {

@@ -92,6 +92,9 @@ func (s *Service) SaveLeadIn(c *web.Call, lead *LeadIn) error {
 	}
 	f, err := s.saveLeadIn(c, lead)
 	lead.File = f.Place.Path()
+	if cluster.CodeOf(err) == cluster.Quota { // Its message speaks of an upload.
+		return cluster.Errorf(cluster.Quota, "Couldn't save a working file with the motion and sound that this shot continues. %s", cluster.MessageOf(err))
+	}
 	return err
 }
 

@@ -271,6 +271,7 @@ func (s *Service) completeDraft(c *web.Call, src *source) (*source, error) {
 	src.template, src.full, src.info = redact.For(c).Text(origin.Template), origin.FullSize, s.Known.Info()
 	s.usePrompt(src)
 	s.followTemplateForm(src)
+	s.reviewDeletedLeadIn(c, src)
 	filled, _ := extra.Lookup(promptFieldKey)
 	key, _ := rawjson.Text(filled)
 	for i := range src.fields {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -57,6 +58,32 @@ func (s *Service) continuationOf(c *web.Call, src *source) continuation {
 	_, ok := src.canContinue(src.request.Prompt)
 	out.ContinuesMotion = out.AddedStart != nil || ok && slices.ContainsFunc(src.allFields(), func(f field) bool { return f.Role == templates.RoleStartImage })
 	return out
+}
+
+// reviewDeletedLeadIn counts a take's deleted lead-in as a change only if it can't be extracted again.
+func (s *Service) reviewDeletedLeadIn(c *web.Call, src *source) {
+	file := src.start.LeadIn.File
+	at := slices.IndexFunc(src.draft.Changed, func(change string) bool { return file != "" && strings.Contains(change, file) })
+	if _, exists := s.Media.UserFile(c.User, file); exists || at < 0 {
+		return
+	}
+	if lead, err := s.Frames.FindLeadIn(c, frames.Request{Upload: src.start.Image}, src.start.LeadIn.FPS); lead == nil && err == nil {
+		src.draft.Changed[at] = "The motion and sound that this take continued from were deleted."
+	} else { // Queueing reports an error.
+		src.draft.Changed = slices.Delete(src.draft.Changed, at, at+1)
+	}
+}
+
+// restoreLeadIn extracts a take's lead-in again if it has been deleted.
+func (s *Service) restoreLeadIn(c *web.Call, src *source) error {
+	if src.start.LeadIn.Frames == 0 {
+		return nil
+	}
+	lead, err := s.newStarts(c, src, &Request{}).extract(src.start.Image, src.start.LeadIn.FPS)
+	if err == nil && lead.Frames == src.start.LeadIn.Frames { // Otherwise, submitting names the missing file.
+		src.start.LeadIn = lead
+	}
+	return err
 }
 
 // starts gives the jobs of one request their start image and lead-in.
