@@ -121,6 +121,7 @@ func TestRealOptionalFiles(t *testing.T) {
 	onPhoneAndLaptop(t, p, "add-file")
 	p.Click("^Audio 1$")
 	p.WaitText("Upload an audio file.")
+	becomes(t, p, `((files) => String(files.scrollWidth - files.clientWidth))(document.querySelector(".prompt-bar .files"))`, "0")
 	onPhoneAndLaptop(t, p, "add-audio")
 	chooseTemplate(p, "video_minimax_h3_i2v")
 	addFile(p, "End image", "Pier")
