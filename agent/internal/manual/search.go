@@ -30,7 +30,8 @@ const synonyms = `student filmmaker attendee people everyone: participant
 	blurry quality resolution: draft full
 	undo undelete accident: restore
 	login log logon password account: sign card
-	forgot forgotten lose died dead: lost
+	forgot forgotten lose: lost
+	died dead: down lost
 	commercially license copyright: commercial licence
 	video clip movie picture photo: take film image
 	render generation: job

@@ -58,6 +58,7 @@ func TestUrgentAndOnceUnansweredQuestionsFindTheirAnswerFirst(t *testing.T) {
 			"where is my video":                     "Find a take",
 			"Does this cost me money?":              "What it costs",
 			"Can I keep working from home tonight?": "Work from home",
+			"my video is blurry":                    "If your video is blurry",
 		},
 		staffEdition(): {
 			"Verda has no GPUs available, what now?":              "When GPUs sell out or stop responding",
@@ -66,6 +67,9 @@ func TestUrgentAndOnceUnansweredQuestionsFindTheirAnswerFirst(t *testing.T) {
 			"download everyone's films":                           "Download everyone's films",
 			"add a LoRA":                                          "Install a model",
 			"stop GPUs overnight":                                 "When GPUs start and stop",
+			"turn off the GPUs when we finish early":              "Finish early and turn off the GPUs",
+			"the server died, what now":                           "If the server is down",
+			"make renders faster":                                 "Make renders faster",
 			"queue too long":                                      "If the queue is too long",
 			"cost of three days":                                  "Estimate the cost of your days",
 			"instructor forgot password":                          "If you forgot the instructor's password",
