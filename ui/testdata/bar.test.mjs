@@ -374,6 +374,37 @@ test("an unsent prompt gives way to a failed one, and returns once that is queue
   assert.deepEqual([await queuedPrompts(), bar.prompt], [["Half a sen"], "Half a sen"]);
 });
 
+for (const [name, use] of Object.entries({
+  queued: () => driver.queue(),
+  "queued with other shots": () => driver.queueList(),
+  finished: () => driver.type("Half a sentence"),
+  discarded: () => driver.type(""),
+}))
+  test(`a prompt that was set aside doesn't return after it was ${name} in another tab`, async () => {
+    const { film } = await openKeeper();
+    await fail("Fog");
+    driver.type("Half a sen");
+    await editFailure("Fog");
+    const first = bar;
+    await loadPage(film);
+    assert.equal(bar.prompt, "Half a sen");
+    await use();
+    bar = first;
+    assert.deepEqual([await queuedPrompts(), bar.prompt], [["Fog"], "Fog"]);
+    driver.type("Rain");
+    assert.deepEqual([await queuedPrompts(), bar.prompt], [["Rain"], "Rain"]);
+  });
+
+test("a prompt that is finished while a failed job loads isn't set aside", async () => {
+  await openKeeper();
+  await fail("Fog");
+  driver.type("Half a sen");
+  const loading = editFailure("Fog");
+  driver.type("Half a sentence");
+  await loading;
+  assert.deepEqual([await queuedPrompts(), bar.prompt], [["Half a sentence"], "Half a sentence"]);
+});
+
 test("the shape of a failed job's custom size doesn't reach later takes", async () => {
   const { shots } = await openKeeper();
   await driver.choose("Video template");

@@ -73,5 +73,13 @@ export class Drafts {
     all.delete(inFilm(key));
     if (draft) all.set(inFilm(key), draft);
     store.set("drafts", { owner: this.owner, entries: [...all].slice(-maxDrafts) });
+    if (draft?.sent) for (const id of [key.slice("shot ".length), ""]) this.forgetUnsent(id, draft.prompt); // It may have been a new shot.
+  }
+
+  /** @type {(id: string, prompt: string) => void} A shot's displaced prompt can still be in the bar, in another tab or after a reload. */
+  forgetUnsent(id, prompt) {
+    const before = this.get(`unsent ${id}`)?.prompts ?? [],
+      prompts = before.filter((other) => other !== prompt);
+    if (prompts.length < before.length) this.set(`unsent ${id}`, prompts.length ? { prompts } : undefined);
   }
 }
