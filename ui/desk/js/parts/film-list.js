@@ -19,6 +19,7 @@ import { count } from "./words.js";
  * @property {number} jobs
  * @property {number} paid
  * @property {number} overnight
+ * @property {number} held
  */
 
 const deletedKey = "workshop.filmUndo"; // carries Undo to the page that opens next
@@ -64,7 +65,7 @@ function rename(before, save) {
 /** @type {(film: ListedFilm, first: ListedFilm, list: FilmList) => Promise<void>} */
 async function remove(film, first, list) {
   /** @type {Dependents} */
-  const { jobs, paid, overnight } = await get(withFilm("dependents", film.id));
+  const { jobs, paid, overnight, held } = await get(withFilm("dependents", film.id));
   const waiting = [jobs && count(jobs, "waiting job"), overnight && count(overnight, "overnight render")].filter(Boolean).join(" and "),
     cancel = el("input", { type: "checkbox", name: "cancel", checked: Boolean(waiting) });
   const deleteFilm = async () => {
@@ -80,6 +81,7 @@ async function remove(film, first, list) {
     body: [
       el("p", `No takes are deleted. You'll find them in ${filmName(first)}, under “Not in the film”.`),
       waiting !== "" && el("label.inline", cancel, `Cancel its ${waiting}.${paid ? " Undo won't queue paid jobs again." : ""}`),
+      held > 0 && el("p", `That puts ${count(held, "full render")} of continued shots in your other films on hold.`),
       el("p.quiet", `You can restore your last ${list.max_deleted} deleted films from the list of films.`),
     ],
     do: () => succeeds(deleteFilm()),

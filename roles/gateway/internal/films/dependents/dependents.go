@@ -105,6 +105,24 @@ func (s *Service) ofFilm(c *web.Call, id string) (found []item, _ error) {
 	return found, nil
 }
 
+// countHeld counts the full renders that a delete puts on hold, because they wait for one that it cancels or for
+// one of its takes. They aren't cancelled: they resume after Undo, or can be rendered without the join.
+func (s *Service) countHeld(c *web.Call, ids []string, cancelled []item) int {
+	gone := slices.Clone(ids)
+	for _, it := range cancelled {
+		gone = append(gone, it.draft())
+	}
+	work, direct := s.work(c), len(gone)
+	for i := 0; i < len(gone); i++ {
+		for _, it := range work {
+			if r := it.render; r != nil && r.State == dailies.Following && r.Join.Take == gone[i] && !slices.Contains(gone, it.draft()) {
+				gone = append(gone, it.draft())
+			}
+		}
+	}
+	return len(gone) - direct
+}
+
 type cutUse struct {
 	Film    string `json:"film"`
 	Title   string `json:"title"`
@@ -119,6 +137,7 @@ type report struct {
 	Jobs       int      `json:"jobs"`
 	Paid       int      `json:"paid"` // among Jobs
 	Overnight  int      `json:"overnight"`
+	Held       int      `json:"held"` // see countHeld
 }
 
 func (r *report) count(items []item) {
@@ -162,6 +181,7 @@ func (s *Service) reportFilm(c *web.Call) (out report, _ error) {
 	}
 	items, err := s.ofFilm(c, f.ID)
 	out.count(items)
+	out.Held = s.countHeld(c, nil, items)
 	return out, err
 }
 
@@ -183,5 +203,6 @@ func (s *Service) reportTakes(c *web.Call, ids []string) (out report, _ error) {
 	}
 	out.Takes = s.Takes.CountLoading(c, ids)
 	out.count(s.ofTakes(c, ids))
+	out.Held = s.countHeld(c, ids, nil)
 	return out, err
 }

@@ -58,6 +58,7 @@ type request struct {
 	ID         string   `json:"id"`  // of a film
 	Undo       bool     `json:"undo"`
 	Dependents bool     `json:"dependents"`
+	IfKnown    bool     `json:"if_known"` // The caller expects no dependents, so a delete that isn't remembered is no error.
 }
 
 // RemoveTakes is POST /workshop/takes/remove.
@@ -177,6 +178,9 @@ func (s *Service) restore(c *web.Call, r request, handle func(*web.Call)) {
 	items, err := s.forget(c, r.IDs)
 	if !r.Dependents {
 		return
+	}
+	if r.IfKnown {
+		err = nil
 	}
 	rendering := map[string]bool{} // A deleted film's drafts can be rendered again before its Undo.
 	for _, it := range s.work(c) {
