@@ -95,3 +95,19 @@ func TestForgottenRowsAreNotCounted(t *testing.T) {
 		t.Errorf("%d done in %d rows, want %d", got, rows, jobs.HistoryPerUser)
 	}
 }
+
+func TestOnlyTheLatestCancelledJobsKeepTheirRequests(t *testing.T) {
+	tab := jobs.New()
+	tab.KeepCancelledBodies(true)
+	const kept = jobs.MaxCancelledBytes / jobs.MaxBody
+	for n := range kept + 2 {
+		id := jobs.ID{User: "ann", Prompt: fmt.Sprint("p", n)}
+		do(t, tab, &jobs.Submit{ID: id, Body: make([]byte, jobs.MaxBody)}, 1)
+		do(t, tab, &jobs.Cancel{IDs: []jobs.ID{id}}, 1)
+	}
+	for n, j := range tab.Ended("ann") {
+		if got, want := len(j.Body) > 0, n >= 2; got != want {
+			t.Errorf("job %d has its request: %t, want %t", n, got, want)
+		}
+	}
+}

@@ -228,14 +228,36 @@ func (c *Cancel) plan(t *Table, now int64) (func() any, []ID, error) {
 			if j.State == Pending || j.State == Held {
 				// ComfyUI keeps no history of what never ran.
 				t.end(j, Cancelled, now, func(j *Job) {
-					j.Hidden, j.Body, j.Inputs, j.Reason = true, nil, nil, c.Reason.clip()
+					j.Hidden, j.Inputs, j.Reason = true, nil, c.Reason.clip()
+					if !t.keepsCancelled {
+						j.Body = nil
+					}
 				})
+				t.trimCancelledBodies(id.User)
 				continue
 			}
 			t.move(j, func(j *Job) { j.State, j.Reason = Cancelling, c.Reason.clip() })
 		}
 		return Touched{IDs: ids}
 	}, ids, nil
+}
+
+// KeepCancelledBodies lets a job that is cancelled while it waits keep its request, so that its owner
+// can edit or retry it. It applies since level 19.
+func (t *Table) KeepCancelledBodies(on bool) { t.keepsCancelled = on }
+
+// MaxCancelledBytes bounds those requests for one user. The oldest are dropped.
+const MaxCancelledBytes = 4 << 20
+
+func (t *Table) trimCancelledBodies(u cluster.User) {
+	size := 0
+	for _, j := range t.Ended(u) {
+		if t.keepsCancelled && j.State == Cancelled && j.Started == 0 {
+			if size += len(j.Body); size > MaxCancelledBytes {
+				j.Body = nil
+			}
+		}
+	}
 }
 
 func (c *Forget) plan(t *Table, _ int64) (func() any, []ID, error) {

@@ -28,6 +28,7 @@ type Table struct {
 
 	lateResults    bool // see AcceptLateResults
 	yieldedResults bool // see AcceptYieldedResults
+	keepsCancelled bool // see KeepCancelledBodies
 }
 
 // account is what the table remembers of one user.

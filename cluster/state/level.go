@@ -107,6 +107,7 @@ func (m *Machine) setJobRules() {
 	m.jobs.Spelled(m.level < codes)
 	m.jobs.AcceptLateResults(m.level >= 17)
 	m.jobs.AcceptYieldedResults(m.level >= 18)
+	m.jobs.KeepCancelledBodies(m.level >= 19)
 }
 
 // planLevel checks a SetLevel or a Checkpoint.

@@ -159,6 +159,75 @@ func TestACancelFromTheCommandLineNamesNoSystemAccount(t *testing.T) {
 	}
 }
 
+func TestDeleteWarnsOfTheRendersThatContinueFromADraft(t *testing.T) {
+	for _, tonight := range []bool{false, true} {
+		f := newFilmmaker(t, filmmakerVideo(t), options{})
+		first := f.newShot(nil)
+		second := f.newShot(first)
+		third := f.newShot(second)
+		f.renderCutInFull(tonight)
+		f.wantDependents("takes="+first.versions[0], `"held":2`)
+		f.wantDependents("takes="+first.versions[0]+","+second.versions[0], `"held":1`)
+		f.wantDependents("takes="+third.versions[0], `"held":0`)
+		f.wantDependents("film=first", `"held":0`)
+		f.send("takes/remove", withDependents(first.versions...))
+		f.wantWork(jobs.State(dailies.Following), jobs.State(dailies.Following))
+		f.send("takes/restore", withDependents(first.versions...))
+		if f.runAll(); len(third.versions) != 2 {
+			t.Errorf("after Undo the last take has the versions %v, want a full render too", third.versions)
+		}
+	}
+}
+
+func TestUndoQueuesARenderThatThePageDidNotExpect(t *testing.T) {
+	f, draft, _ := withQueuedRender(t)
+	undo := map[string]any{"ids": []string{draft}, "dependents": true, "if_known": true}
+	f.send("takes/remove", withDependents(draft))
+	f.send("takes/restore", undo)
+	f.wantWork(jobs.Pending)
+
+	f.send("takes/remove", map[string]any{"ids": []string{draft}}) // The gateway remembers nothing, as after a restart.
+	f.send("takes/restore", undo)
+}
+
+func TestCancelledJobKeepsItsPrompt(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	take := f.newShot(nil)
+	f.addFilm()
+	queue := func(text string) jobs.ID {
+		var q queued
+		values := []map[string]string{{"node": "1", "widget": "prompt", "value": text}}
+		f.send("new", map[string]any{"template": "sketch_text_to_video.json", "values": values, "shot": map[string]any{"id": take.shot}}).json(t, &q)
+		return jobs.ID{User: ann, Prompt: q.Jobs[0]}
+	}
+	wantListed := func(query string, want ...string) {
+		t.Helper()
+		var list struct{ Failures []failedJob }
+		f.get(ann, "/workshop/failures"+query).want(t, 200).json(t, &list)
+		if !slices.EqualFunc(list.Failures, want, func(j failedJob, text string) bool {
+			return strings.Contains(f.get(ann, "/workshop/new?job="+j.ID).want(t, 200).body, text)
+		}) {
+			t.Fatalf("failures%s lists %+v, want the prompts %q", query, list.Failures, want)
+		}
+	}
+
+	byStaff := queue("Fog on the pier")
+	f.do(&jobs.Cancel{IDs: []jobs.ID{byStaff}, Reason: jobs.Because(jobs.WhyCancelled, "admin")})
+	f.post(ann, "/queue", fmt.Sprintf(`{"delete":[%q]}`, queue("Rain on the roof").Prompt)).want(t, 200)
+	queue("Snow on the road")
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true})
+	wantListed("", "Fog on the pier")
+	wantListed("?cancelled=1", "Snow on the road", "Rain on the roof", "Fog on the pier")
+	f.get(bob, "/workshop/new?job="+byStaff.Prompt).want(t, 404)
+
+	f.send("films/delete", map[string]any{"id": "first", "dependents": true, "undo": true})
+	for range 2 {
+		f.send("failures/"+byStaff.Prompt+"/retry", map[string]any{})
+	}
+	f.wantWork(jobs.Pending, jobs.Pending)
+	wantListed("?cancelled=1", "Rain on the roof")
+}
+
 func TestRenderReturnsOnlyWithItsDraft(t *testing.T) {
 	f, draft, _ := withQueuedRender(t)
 	f.saveCut(ann, f.readCut(ann)).want(t, 200)

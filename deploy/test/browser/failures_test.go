@@ -91,3 +91,29 @@ func TestEditAndRetryRunsTheChosenPrompt(t *testing.T) {
 		}
 	}
 }
+
+func TestCancelledPromptCanBeEdited(t *testing.T) {
+	t.Parallel()
+	a, _, p := emptyFilm(t)
+	instruct(t, a, "queue", "pause")
+	chooseTemplate(p, "sketch_text_to_video")
+	typePrompt(p, "Fog on the pier")
+	queueFromBar(p)
+	wait(p, "[data-job=waiting]")
+	chooseFilmAction(p, "Cancel all waiting")
+	p.When(`!document.querySelector("[data-job]")`)
+	p.ClickOn(".prompt-bar .text textarea", 1)
+	typePrompt(p, "Rain")
+
+	chooseFilmAction(p, "Show jobs you cancelled")
+	wait(p, "[data-job=failed]")
+	clickInView(p, "[data-job=failed] .note")
+	p.When(`document.querySelector("dialog[open]")?.textContent.includes("Fog on the pier")`)
+	look(t, p, "film-cancelled-prompt")
+	closeDialog(t, p)
+	press(p, "Edit and retry")
+	becomes(t, p, barPrompt, "Fog on the pier")
+	queueFromBar(p)
+	wait(p, "[data-job=waiting]")
+	p.When(`!document.querySelector("[data-job=failed]")`)
+}

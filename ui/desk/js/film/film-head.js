@@ -9,7 +9,7 @@ import { still } from "../player/still.js";
 import { count, size } from "../parts/words.js";
 import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visibleTakes } from "./filter.js";
 import { needsFullRender, renderInFull } from "./full-render.js";
-import { cancelWaiting, progressLine, waitingJobs } from "./job-tiles.js";
+import { cancelWaiting, progressLine, toggleCancelled, waitingJobs } from "./job-tiles.js";
 import { renderButton } from "./renders.js";
 import { allTakesZIP } from "./selection-bar.js";
 import { acceptDrops, draggable } from "./shot-actions.js";
@@ -85,6 +85,12 @@ export class FilmHead {
         words: "Cancel all waiting",
         hint: `${count(waiting, "take")} in this film`,
         run: () => act(cancelWaiting()),
+      },
+      {
+        icon: "retry",
+        words: `${state.showsCancelled ? "Hide" : "Show"} jobs you cancelled`,
+        acts: false,
+        run: () => act(toggleCancelled()),
       },
       !document.body.hasAttribute("data-download-only") &&
         state.takes.some(needsFullRender) && {

@@ -7,7 +7,8 @@ import { saveEdit } from "../parts/pending-edits.js";
 import { called } from "../parts/take-names.js";
 import { about, count, place, upper } from "../parts/words.js";
 import { nightSchedule, renderInFull } from "./full-render.js";
-import { refresh, state } from "./state.js";
+import { readTexts } from "./sources.js";
+import { load, refresh, state } from "./state.js";
 
 /** @typedef {import("./prompt-bar.js").PromptBar} PromptBar */
 
@@ -130,6 +131,14 @@ export async function cancelWaiting() {
   await (jobs.length ? cancel(jobs, message, jobs.length === all.length) : toast(message));
 }
 
+export async function toggleCancelled() {
+  const listed = () => state.shots.flatMap((shot) => shot.failures).length,
+    before = listed();
+  state.showsCancelled = !state.showsCancelled;
+  await load();
+  if (state.showsCancelled && listed() === before) toast("This film has no jobs that you cancelled.");
+}
+
 /** @type {(label: string, press: () => unknown) => HTMLElement} */
 const closeButton = (label, press) => button(label, { icon: "close", square: true, look: "plain", acts: true, press });
 
@@ -165,14 +174,18 @@ const running = (job, title) =>
 
 /**
  * A note has a take's size, so its details open in a dialog, with the actions for its whole batch.
- * @type {(heading: string, summary: any, details: string[], actions?: [string, () => unknown][]) => HTMLElement}
+ * @type {(heading: string, summary: any, details: string[], actions?: [string, () => unknown][], job?: string) => HTMLElement}
+ *   The job's prompts are shown too, which download-only access has no other way to read.
  */
-function note(heading, summary, details, actions = []) {
+function note(heading, summary, details, actions = [], job = "") {
   const onclick = () => {
     const body = details.filter(Boolean).map((text) => el("p.job-detail", text)),
       also = actions.map(([words, press]) => button(words, { acts: true, press })),
       box = dialog({ title: heading, body, also, yes: undefined });
     for (const action of also) action.addEventListener("click", () => box.close());
+    const show = (/** @type {any} */ { label, value }) => el("p.job-detail", el("b", `${label}: `), value),
+      showAll = (/** @type {any[]} */ fields) => body.at(-1).after(...fields.map(show));
+    if (job) readTexts(job).then(showAll, () => {}); // Edit and retry reports the error.
   };
   return el("button.picture.note", { type: "button", title: details[0], onclick }, el("b", heading), el("span", summary));
 }
@@ -222,11 +235,11 @@ export const dismissFailures = (ids) =>
 
 /** @type {(job: any, failures: any[], title: string, bar: PromptBar) => HTMLElement} The failures have this job's cause. */
 function failed(job, failures, title, bar) {
-  const { prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected, paid, removed } = job,
+  const { prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected, paid, cancelled, removed } = job,
     all = failures.map((failure) => failure.prompt_id).reverse();
   const dismiss = (/** @type {string[]} */ ids) => {
     const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
-    act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo)));
+    act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, cancelled ? "cancelled job" : "failed job")}.`, undo)));
   };
   const close = closeButton(`Dismiss ${title}`, () => dismiss(removed ? all : [id]));
   if (removed)
@@ -248,10 +261,11 @@ function failed(job, failures, title, bar) {
     [`Retry all ${all.length}`, () => act(retry(all))],
     [`Dismiss all ${all.length}`, () => dismiss(all)],
   ];
+  const heading = cancelled ? "Removed from the queue" : `${shot ? "This take" : title} failed`;
   return el(
     "div.tile",
     { "data-job": "failed", role: "status" },
-    note(`${shot ? "This take" : title} failed`, [reason, " ", detail], [reason, detail], all.length > 1 ? forAll : []),
+    note(heading, [reason, " ", detail], [reason, detail], all.length > 1 ? forAll : [], id),
     el(
       "p",
       button(el("span", "Edit", el("span.long-label", " and retry")), {

@@ -110,6 +110,12 @@ export async function readEarlier({ take, job }, isOffered, read = readWorkflow)
   };
 }
 
+/** @type {(job: string) => Promise<any[]>} The text fields of a job that failed or was cancelled. */
+export async function readTexts(job) {
+  const { fields, others } = (await readSource({ job })).response;
+  return [...fields, ...others].filter(({ kind, value }) => kind === "text" && value);
+}
+
 /** @type {(failures: any[]) => Promise<string[]>} Returns the IDs of the first failed job, and of those of its batch that only have other seeds. */
 export async function readAlike([first, ...others]) {
   const ids = [first, ...others.filter(({ batch }) => batch && batch === first.batch)].map((failure) => failure.prompt_id);

@@ -1,4 +1,4 @@
-// Package failures lists a participant's failed jobs for the Film page, and retries or dismisses them.
+// Package failures lists a participant's failed and cancelled jobs for the Film page, and retries or dismisses them.
 //
 // A failure is listed until it is retried, dismissed or deleted from the job history. Dismissals are stored with the
 // user's settings, so they apply on every device and leave ComfyUI's history and the dashboard unchanged.
@@ -44,25 +44,46 @@ type failure struct {
 	// FromSaved reports that Film made the job from a saved workflow, which may have changed since, and not from a take.
 	FromSaved bool `json:"from_saved,omitempty"`
 	Paid      bool `json:"paid,omitempty"` // a retry may cost money
-	// Removed reports that the job was cancelled before it started. Its prompt is gone, so it can't be retried.
+	Cancelled bool `json:"cancelled,omitempty"`
+	// Removed reports that the job's prompt is gone, so it can't be retried; see jobs.MaxCancelledBytes.
 	Removed bool `json:"removed,omitempty"`
 	explanation
 }
 
-// List is GET /workshop/failures: the newest first.
+// List is GET /workshop/failures: the newest first. ?cancelled=1 adds the jobs that the caller cancelled.
 func (h *Handler) List(c *web.Call) {
-	dismissed := h.dismissed(c.User)
+	dismissed, withOwn := h.dismissed(c.User), c.QueryArgs().GetBool("cancelled")
 	list := []failure{}
 	for _, j := range h.failed(c.User) {
+		if jobview.CancelledByOwner(&j) && (!withOwn || h.isQueuedAgain(&j)) {
+			continue
+		}
 		if _, retry := h.Submissions.RetryOf(&j); retry == nil && !slices.Contains(dismissed, j.EndNumber) {
 			charged := h.mayBeCharged(c, &j)
 			j = redact.Job(c, h.Jobs, j)
 			origin := j.Recipe.Provenance
 			fromSaved := strings.HasPrefix(origin.Template, "workflows/") && origin.VariedFrom == "" && origin.FinalOf == ""
-			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, origin.Batch, j.Ended, fromSaved, j.APINodes, j.Hidden, explain(jobview.Failure(&j), &j, charged)})
+			list = append(list, failure{
+				Prompt: j.ID.Prompt, Title: j.Title, Workflow: j.WorkflowID, Batch: origin.Batch, At: j.Ended, FromSaved: fromSaved, Paid: j.APINodes,
+				Cancelled: !jobview.Failed(&j), Removed: j.History == "" && len(j.Body) == 0, explanation: explain(jobview.Failure(&j), &j, charged),
+			})
 		}
 	}
 	c.Answer(map[string]any{"failures": list})
+}
+
+// isQueuedAgain reports whether a later job has the same prompt, as after Undo.
+func (h *Handler) isQueuedAgain(j *jobs.Job) (yes bool) {
+	repeats := func(other *jobs.Job) bool {
+		return other.Seq > j.Seq && other.Recipe.Provenance.Fingerprint == j.Recipe.Provenance.Fingerprint
+	}
+	h.Tables.Jobs(func(t *jobs.Table) {
+		yes = slices.ContainsFunc(t.Open(j.ID.User), func(other jobs.Job) bool { return repeats(&other) })
+		for _, other := range t.Ended(j.ID.User) {
+			yes = yes || repeats(other)
+		}
+	})
+	return yes && j.Recipe.Provenance.Fingerprint != ""
 }
 
 // Dismiss is POST /workshop/failures/dismiss with {"ids": [...]}. With "undo": true they are listed again.
@@ -143,11 +164,13 @@ func (h *Handler) find(u cluster.User, prompt string) (jobs.ID, error) {
 	return jobs.ID{User: u, Prompt: prompt}, nil
 }
 
-// failed returns a user's failed jobs, the newest first. Overnight renders have their own list.
+// failed returns a user's failed and cancelled jobs, the newest first. Overnight renders have their own list, and
+// a full render that its owner cancelled has nothing that its draft lacks.
 func (h *Handler) failed(u cluster.User) (out []jobs.Job) {
 	h.Tables.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {
-			if !jobview.EndedUnexpectedly(j) || j.Priority == jobs.Overnight {
+			isOwn := jobview.CancelledByOwner(j) && j.Recipe.Provenance.FinalOf == ""
+			if !isOwn && !jobview.EndedUnexpectedly(j) || j.Priority == jobs.Overnight {
 				continue
 			}
 			if row, ok := t.Job(j.ID); ok {
