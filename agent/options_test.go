@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -82,6 +83,18 @@ func TestSettingsHoldOnEveryMachine(t *testing.T) {
 			if code, _, said := mello.settings(key, value); code < 400 || code >= 500 || !strings.Contains(said, ".") {
 				t.Errorf("%s to %s is answered %d %s", key, value, code, said)
 			}
+		}
+
+		// A form checks every value before it saves any, so the check must refuse whatever saving would.
+		tabbed := dir + "/a\tb"
+		if err := os.Mkdir(tabbed, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if mello.set.Set(s.t.Context(), "templates", tabbed, true) == nil {
+			t.Error("a folder that can't be saved passes the check")
+		}
+		if err := mello.set.Set(s.t.Context(), "retain-temp", "5", true); err != nil || !hold(mello)() {
+			t.Errorf("checking a value changed it, or failed: %v", err)
 		}
 
 		// A newer version knows another setting, and more of one that there is.

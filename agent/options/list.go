@@ -189,8 +189,11 @@ func (o *Options) Set(ctx context.Context, key, text string, checkOnly bool) err
 			return typed.Sentence(err)
 		}
 	}
-	if checkOnly {
-		return nil
+	if !checkOnly {
+		return cluster.Commit(ctx, o.node.Load().Core.Propose, cmd)
 	}
-	return cluster.Commit(ctx, o.node.Load().Core.Propose, cmd)
+	if set, ok := cmd.(*state.SetOption); ok {
+		return set.Validate()
+	}
+	return nil
 }

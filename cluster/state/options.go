@@ -40,11 +40,19 @@ const (
 
 var optionKey = regexp.MustCompile(`^[a-z][a-z0-9-]{0,39}$`)
 
+// Validate refuses a key or value that can't be stored.
+func (c *SetOption) Validate() error {
+	if !optionKey.MatchString(c.Key) || len(c.Value) > maxOption || strings.ContainsFunc(c.Value, unicode.IsControl) {
+		return cluster.Errorf(cluster.Invalid, "a setting needs a name and a single-line value of at most %d bytes", maxOption)
+	}
+	return nil
+}
+
 func (s *Settings) planOption(c *SetOption, now int64, actor string) (func() any, error) {
 	at, known := slices.BinarySearchFunc(s.Options, c.Key, func(o Option, key string) int { return cmp.Compare(o.Key, key) })
-	switch {
-	case !optionKey.MatchString(c.Key) || len(c.Value) > maxOption || strings.ContainsFunc(c.Value, unicode.IsControl):
-		return nil, cluster.Errorf(cluster.Invalid, "a setting needs a name and a single-line value of at most %d bytes", maxOption)
+	switch err := c.Validate(); {
+	case err != nil:
+		return nil, err
 	case !known && len(s.Options) >= maxOptions:
 		return nil, cluster.Errorf(cluster.Quota, "the limit of %d settings has been reached", maxOptions)
 	}
