@@ -17,12 +17,20 @@ type Looks struct {
 }
 
 // Declined returns when the participant declined, or 0 if they have since been asked again or have allowed viewing.
-// Revoking access that nobody used counts as declining, at the time when it was granted.
 func (l Looks) Declined() int64 {
 	if l.Until > 0 || l.Asked > 0 || slices.ContainsFunc(l.Last, func(v Look) bool { return !v.Results && v.At >= l.Since }) {
 		return 0
 	}
 	return l.Since
+}
+
+// Deny returns the command that declines a request, or else revokes access. Revoked access is stored as having
+// expired, which tells it from a refusal.
+func (l Looks) Deny() *AllowLook {
+	if l.Asked == 0 && l.Until > 0 {
+		return &AllowLook{User: l.User, Until: 1}
+	}
+	return &AllowLook{User: l.User}
 }
 
 // Look is one look of the instructor's into somebody's ComfyUI, or at what their jobs made.

@@ -298,3 +298,22 @@ func TestALookEnds(t *testing.T) {
 		w.post(bob, "/workshop/look", wrong).want(t, 400)
 	}
 }
+
+func TestRevokingAccessIsNotDeclining(t *testing.T) {
+	w := open(t, options{})
+	for i, step := range []struct {
+		isAsked  bool
+		minutes  int
+		declined bool
+	}{{true, 0, true}, {false, 0, true}, {true, 60, false}, {false, 0, false}, {false, 0, false}, {true, 0, true}} {
+		if step.isAsked {
+			w.do(&classroom.LookAt{User: ann})
+		}
+		w.post(ann, "/workshop/look", fmt.Sprintf(`{"minutes":%d}`, step.minutes)).want(t, 200)
+		w.machine.Classroom(func(class *classroom.Table) {
+			if got := class.Looks(ann); got.Declined() > 0 != step.declined || class.MayLook(ann, got.Since) != (step.minutes > 0) {
+				t.Errorf("after step %d, access is %+v", i+1, got)
+			}
+		})
+	}
+}

@@ -49,9 +49,9 @@ func (s *Seats) allow(c *web.Call, minutes int64) error {
 	if !s.cfg.Quotas.Of(c.User).Log(entry) {
 		return cluster.Errorf(cluster.Quota, "Too many changes in a short time. Wait a minute and try again.")
 	}
-	answer := &classroom.AllowLook{User: c.User}
-	if minutes > 0 {
-		answer.Until = s.cfg.Now().Add(time.Duration(minutes) * time.Minute).UnixMilli()
+	answer := &classroom.AllowLook{User: c.User, Until: s.cfg.Now().Add(time.Duration(minutes) * time.Minute).UnixMilli()}
+	if minutes == 0 {
+		s.cfg.Classroom(func(t *classroom.Table) { answer = t.Looks(c.User).Deny() })
 	}
 	_, err := web.Commit(c, s.cfg.Propose, answer)
 	return err
