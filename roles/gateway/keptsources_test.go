@@ -79,9 +79,10 @@ func TestATakesRecordingOutlastsTemporaryFiles(t *testing.T) {
 
 func TestAReusedNameKeepsEveryTakesSource(t *testing.T) {
 	w, lines := openPaidWith(t, recordClass), []string{"the first line", "the second line", "the third line"}
+	const drawn = `"extra_pnginfo":{"workflow":{"nodes":[{"id":1,"type":"Record","widgets_values":["audio/line.wav [temp]",1]}],"links":[]}}`
 	var takes []string
 	for i, line := range lines {
-		takes = append(takes, w.makeTake(string(rune('a'+i)), recordGraph(w.record("line.wav", line, part{"overwrite", "", "true"})), ""))
+		takes = append(takes, w.makeTake(string(rune('a'+i)), recordGraph(w.record("line.wav", line, part{"overwrite", "", "true"})), drawn))
 	}
 	w.do(&files.Expire{User: ann, Before: 1 << 62})
 	exported := slices.Collect(maps.Values(w.carried(ann, "")))
@@ -91,8 +92,14 @@ func TestAReusedNameKeepsEveryTakesSource(t *testing.T) {
 		}
 		var varied queued
 		w.post(ann, "/workshop/new", `{"new_seeds":true,"take":"`+strings.TrimPrefix(take, "/workshop/takes/")+`"}`).want(t, 200).json(t, &varied)
-		if inputs := w.job(ann, varied.Jobs[0]).Inputs; len(inputs) != 1 || inputs[0].Ref != w.put([]byte(lines[i])) {
-			t.Errorf("a variation of %q loads %+v", lines[i], inputs)
+		inputs := w.job(ann, varied.Jobs[0]).Inputs
+		if len(inputs) != 1 || inputs[0].Ref != w.put([]byte(lines[i])) {
+			t.Fatalf("a variation of %q loads %+v", lines[i], inputs)
+		}
+		for _, route := range []string{take + "/workflow", "/api/jobs/" + varied.Jobs[0]} {
+			if got := w.get(ann, route).want(t, 200).body; !strings.Contains(got, `"widgets_values":["`+inputs[0].Value+`"`) {
+				t.Errorf("the workflow in %s doesn't load %s: %s", route, inputs[0].Value, got)
+			}
 		}
 	}
 	if got := w.get(ann, "/view?type=temp&subfolder=audio&filename=line.wav").want(t, 200).body; got != lines[2] {
