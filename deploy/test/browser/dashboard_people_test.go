@@ -56,3 +56,23 @@ func TestDashboardTellsPeopleApart(t *testing.T) {
 	p.Text(`((filter) => (filter.value = "user004", filter.dispatchEvent(new Event("input")), ""))(document.querySelector("#filter"))`)
 	p.WaitText("2 jobs selected")
 }
+
+func TestALongPauseReasonFitsTheBar(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	why := strings.Repeat("Back after lunch. ", 6) + strings.Repeat("W", 90)
+	p := browser.Open(t, browser.Options{FrontendLabel: "pause", URL: serveLesson(t, func(v *status.View) {
+		v.Head.Paused, v.Head.Pauses = true, []status.Pause{{Scope: "all", Actor: "admin", Why: why, At: v.Now}}
+		v.Classroom.Lesson = &status.Lesson{Name: strings.Repeat("Wide light", 6)}
+	}, pictures())})
+	p.WaitText("Paused by admin")
+	const layout = `((bar, line) => bar.offsetHeight <= 64 && line.offsetHeight <= 60 && line.scrollWidth <= line.clientWidth &&
+		bar.lastElementChild.getBoundingClientRect().right <= innerWidth ? line.firstChild.title : "crowded")(document.querySelector("#bar"), document.querySelector("#bar p"))`
+	for _, page := range []string{"class", "queue"} {
+		showPage(p, page)
+		if got := p.Text(layout); got != why {
+			t.Errorf("on %s, the bar is crowded or lacks the whole reason: %q", page, got)
+		}
+	}
+	look(t, p, "long-pause")
+}

@@ -147,7 +147,7 @@ func TestDashboardSteers(t *testing.T) {
 	p.Text(`document.activeElement.value = "lunch until 13:00"`)
 	keep(p, "dashboard-4-pause")
 	p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
-	p.WaitText("lunch until 13:00. Paused by admin")
+	p.WaitText("lunch until 13:00\nPaused by admin")
 	p.Click("^Queue")
 	p.WaitText("The queue is paused") // why user002's job waits
 	press(p, "Actions for SketchSlow by user002")

@@ -68,8 +68,7 @@ export function classState(view, now, quiet) {
   }
   const pause = pauseOf(view, "all");
   if (pause) {
-    const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";
-    return is("paused", "Stopped: queue paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
+    return { ...is("paused", "Stopped: queue paused", `Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`), why: pause.why };
   }
   if (stop?.code === "between-classes") return betweenClasses(stopped(), view.classroom?.dailies, now);
   if (stop?.cause === "people-held") return { ...stopped(), kind: "running", loud: false, words: upper(stop.short) }; // Everyone else's jobs still start.

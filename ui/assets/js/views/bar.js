@@ -99,7 +99,7 @@ export function drawBar(page) {
   }
   parts(bar, [
     ["state", s.words, () => el("h1", s.icon && icon(s.icon), s.words)],
-    ["line", s.line, (line) => el("p", { role: "status" }, line)],
+    ["line", [s.line, s.why], ([line, why]) => el("p", { role: "status" }, why && el("b.cut", { title: why }, why), line)],
     ["hours", hours && { ...hours, omit: crowded && !hours.over ? ["Extend", "End class"] : [words] }, drawClassHours],
     ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(el("span.cut", `Lesson: ${of}`), { icon: "list", look: "plain", "data-lesson": true, title: of, label: `End the lesson ${of}`, press: lesson })],
     ["takeover", takeover?.label, (label) => button(label, { press: takeover.press })],
