@@ -35,8 +35,8 @@ func explain(f *jobs.Failure, j *jobs.Job, mayBeCharged bool) explanation {
 func describeCause(f *jobs.Failure, j *jobs.Job) explanation {
 	if f == nil && j.State == jobs.Cancelled {
 		reason := j.Reason
-		if reason.Is(jobs.WhyCancelled) && strings.Contains(reason.Say(), "/") { // an account on a machine or the tailnet
-			reason = jobs.Because(jobs.WhyCancelled, "your instructor")
+		if reason.Is(jobs.WhyCancelled) && strings.Contains(reason.Say(), "/") { // an account on a machine or the tailnet, which any of the staff may use
+			reason = jobs.Because(jobs.WhyCancelled, "your instructor or an assistant")
 		}
 		return explanation{Reason: "The job was " + reason.Say() + "."}
 	}

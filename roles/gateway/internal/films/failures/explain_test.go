@@ -37,6 +37,14 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+// The command line runs as a system account, which doesn't say who typed the command.
+func TestACancelFromTheCommandLineMayBeAnAssistants(t *testing.T) {
+	job := &jobs.Job{State: jobs.Cancelled, Reason: jobs.Because(jobs.WhyCancelled, "local/root")}
+	if got := explain(nil, job, false).Reason; got != "The job was cancelled by your instructor or an assistant." {
+		t.Errorf("the participant is told %q", got)
+	}
+}
+
 // The messages are those of ComfyUI's comfy_api_nodes.
 func TestPaidFailuresNameTheirCauseAndNoGPU(t *testing.T) {
 	job := &jobs.Job{APINodes: true, PaidOnly: true, Started: 1, Classes: []string{"Kling"}}
