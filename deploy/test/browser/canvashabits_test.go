@@ -53,8 +53,18 @@ func TestCanvasOnASharedDistantGPU(t *testing.T) {
 			becomes(t, p, `String([...document.querySelectorAll('[aria-label="Login"]')].some((b) => b.checkVisibility()))`, "false")
 			checkSlowUpload(t, p, c)
 			checkAutoQueue(t, p, a, version)
+			checkRunWithoutStorage(t, p, a)
 		})
 	}
+}
+
+func checkRunWithoutStorage(t *testing.T, p *browser.Page, a *e2e.Agent) {
+	instruct(t, a, "queue", "quota", "user001", "--disk=1B")
+	refusal := p.Text(`app.graphToPrompt().then((job) => app.api.queuePrompt(0, job)).then(() => "queued", (error) => error.response.error.details)`)
+	if !strings.Contains(refusal, "no longer need in My files, or ask") {
+		t.Errorf("Run is refused with %q", refusal)
+	}
+	inboxShows(t, p, "Not enough storage.", "Open My files")
 }
 
 // checkSlowUpload shortens the page's long timers while an upload starts.

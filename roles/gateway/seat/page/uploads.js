@@ -1,14 +1,16 @@
 // Lets the canvas's uploads take as long as they need, and says why one failed. The stock frontend gives up after
-// one or two minutes, and shows only a status code.
+// one or two minutes, and shows only a status code. Any request that is refused for lack of storage gets a link to My files.
 // @ts-expect-error ComfyUI's frontend serves this module.
 import { api } from "../../scripts/api.js";
 
 const noticeDelay = 3000; // milliseconds
+const filesAddress = / (?:at |on the My files page \()\/[^\s/]+\/workshop\/files\)?/g;
 
 /** @type {Set<File>} Uploads that have taken long enough to mention. */
 const slow = new Set();
 /** @type {{name: string, reason: string} | undefined} */
 let failure;
+let lacksStorage = false;
 
 /** @type {(response: Response) => Promise<string>} */
 async function refusal(response) {
@@ -16,7 +18,7 @@ async function refusal(response) {
     .clone()
     .json()
     .catch(() => undefined);
-  return said?.error?.message?.replace(/ at \/\S+\/workshop\/files/, " in My files") ?? `The server refused it (HTTP ${response.status}).`;
+  return said?.error?.message?.replace(filesAddress, " in My files") ?? `The server refused it (HTTP ${response.status}).`;
 }
 
 /**
@@ -52,12 +54,21 @@ function ignoringTimeout(signal) {
 /** @param {() => void} changed Called when the cards have changed. */
 export function followUploads(changed) {
   const { fetchApi } = api;
+  /** @type {(response: Response) => Promise<Response>} The frontend shows a refusal as plain text, so the panel has the link. */
+  const offerMyFiles = async (response) => {
+    if (![429, 507].includes(response.status)) return response;
+    const body = await response.clone().text();
+    if (!body.match(filesAddress)) return response;
+    lacksStorage = true;
+    changed();
+    return new Response(body.replace(filesAddress, " in My files"), response);
+  };
   api.fetchApi = async function (/** @type {string} */ route, /** @type {RequestInit} */ options) {
     const form = options?.body,
       file = form instanceof FormData && [...form.values()].find((value) => value instanceof File);
-    if (!file) return fetchApi.call(this, route, options);
+    if (!file) return offerMyFiles(await fetchApi.call(this, route, options));
     const withoutDeadline = { ...options, signal: ignoringTimeout(options.signal), timeoutMs: /** @type {null} */ (null) };
-    if (!/^(\/api)?\/upload\/(image|mask)$/.test(route)) return fetchApi.call(this, route, withoutDeadline);
+    if (!/^(\/api)?\/upload\/(image|mask)$/.test(route)) return offerMyFiles(await fetchApi.call(this, route, withoutDeadline));
     if (form.get("type") === "temp") form.set("workshop_reuse", "true");
     if (failure?.name === file.name) failure = undefined;
     const timer = setTimeout(() => {
@@ -83,13 +94,20 @@ export function followUploads(changed) {
 /** @returns {object[]} The panel's cards about slow and failed uploads. */
 export function uploads() {
   const names = [...slow].map(({ name }) => name).join(", ");
+  const myFiles = { words: "Open My files", href: "workshop/files", target: "_blank" };
   const buttons = [
-    ...(failure?.reason.includes("My files") ? [{ words: "Open My files", href: "workshop/files", target: "_blank" }] : []),
+    ...(failure?.reason.includes("My files") ? [myFiles] : []),
     { words: "Open Uploads", press: () => void open("workshop/uploads", "_blank") },
     { words: "OK", press: () => void (failure = undefined) },
   ];
   return [
     failure && { key: "upload failed", urgent: true, lead: `${failure.name} wasn't uploaded.`, text: failure.reason, buttons },
+    lacksStorage && {
+      key: "storage",
+      urgent: true,
+      text: "Not enough storage.",
+      buttons: [myFiles, { words: "OK", press: () => void (lacksStorage = false) }],
+    },
     names && { key: "uploading", status: true, label: "Uploading", text: `Uploading ${names}… Keep this page open.` },
   ].filter(Boolean);
 }

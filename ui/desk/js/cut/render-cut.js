@@ -1,7 +1,7 @@
 // The Render cut button, which also shows the render's progress and result.
 import { popover } from "./popover.js";
 import { getLatest, onWorkChange } from "../parts/changes.js";
-import { act, button, dialog, el, icon, parts, toast } from "../parts/dom.js";
+import { act, button, dialog, el, icon, parts, toast, withFilesLink, withFilesName } from "../parts/dom.js";
 import { gapWarning, joinWarning, renderingAdvice, updateWarning } from "../parts/exports.js";
 import { get, post, withFilm } from "../parts/gate.js";
 import { askAboutShots, unstarredTakes } from "../parts/unstarred.js";
@@ -202,7 +202,7 @@ export class RenderButton {
     this.#outdated &&= isActive(status);
     if (status.state !== this.#status.state)
       this.#announcement.textContent =
-        { "": "", done: "Your cut is rendered.", failed: status.error }[status.state] ?? "Rendering your cut.";
+        { "": "", done: "Your cut is rendered.", failed: withFilesName(status.error ?? "") }[status.state] ?? "Rendering your cut.";
     this.#status = status;
     clearTimeout(this.#timer);
     if (isActive(status)) this.#timer = setTimeout(() => this.#poll(), pollInterval);
@@ -229,7 +229,7 @@ export class RenderButton {
     ]);
     const turns = others ? `Taking turns with ${count(others, "other participant")}. ` : "";
     this.#message.textContent = active ? reason || `${upper(about(left))} left` : "Render failed";
-    this.#hint.textContent = active ? `${turns}You can leave this page. Later edits aren't included.` : error;
+    this.#hint.replaceChildren(...withFilesLink(active ? `${turns}You can leave this page. Later edits aren't included.` : (error ?? "")));
     parts(this.#cancel, [["label", active ? "Stop" : "Dismiss", (text) => el("span", text)]]);
   }
 }

@@ -1,6 +1,6 @@
 // The film's renders: the button in Film's head, and the heading of their row.
 import { onWorkChange } from "../parts/changes.js";
-import { act, button, el, icon, link, menu, toast } from "../parts/dom.js";
+import { act, button, el, icon, link, menu, toast, withFilesName } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { address } from "../parts/file.js";
 import { isActive } from "../parts/sharing.js";
@@ -30,10 +30,11 @@ export function renderButton() {
     cancel = () => act(post("cut/render/cancel", { id: status.id }).then(poll));
   const press = () => {
     if (!isRunning() && status.state !== "failed") return play();
-    const hint = status.error ?? status.reason ?? `Time left: ${about(status.seconds_left ?? 0)}.`;
+    const hint = withFilesName(status.error ?? status.reason ?? `Time left: ${about(status.seconds_left ?? 0)}.`);
     return menu(node, [
       latestRender() && { icon: "play", words: "Play film", run: play },
       { icon: "close", words: isRunning() ? "Stop rendering" : "Dismiss", hint, run: cancel },
+      hint.includes("My files") && { icon: "bin", words: "Open My files", run: () => open("files") },
     ]);
   };
   const words = el("span"),

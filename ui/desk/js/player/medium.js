@@ -1,5 +1,5 @@
 // A take as large as there is room, or words in its place.
-import { el, icon } from "../parts/dom.js";
+import { el, icon, withFilesLink } from "../parts/dom.js";
 import { codecOf, convertedOf, format, isConverted, posterOf, shown, way } from "../parts/file.js";
 import { isWebKit, repaintLater, startOf } from "./film.js";
 import { head } from "./head.js";
@@ -52,7 +52,7 @@ export class Medium {
       const first = take.proxy ? "an 8-bit proxy of the first frame" : "the first frame";
       this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames. Showing ${first}. The download includes every original frame.`));
     } else if (take.proxy) this.node.append(el("p.proxy", `${take.kind === "sound" ? "Playing a stereo" : "Showing an 8-bit"} proxy. ${untouched}`));
-    else if (upload?.error) this.node.append(el("p.proxy", `Couldn't make a proxy, so this may not play correctly. ${upload.error}`));
+    else if (upload?.error) this.node.append(el("p.proxy", "Couldn't make a proxy, so this may not play correctly. ", withFilesLink(upload.error)));
   }
 
   /** Shows the progress of an upload's proxy. Afterwards this is outdated, and must be replaced. */
@@ -190,7 +190,7 @@ export class Medium {
     this.drop();
     const noProxy = proxyStatus(this.take)?.error;
     if (unavailable) this.sayUnavailable(unavailable);
-    else if (noProxy) this.say(`${this.take.file.filename} can't be played`, noProxy);
+    else if (noProxy) this.say(`${this.take.file.filename} can't be played`, withFilesLink(noProxy));
     else if (codec && !(codecOf(codec) === "H.264" && el("video").canPlayType('video/mp4; codecs="avc1.640028"'))) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
     else this.say("This file can't be played", `It may be corrupt. ${untouched}`);
     this.told();
