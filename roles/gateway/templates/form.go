@@ -26,6 +26,8 @@ type Form struct {
 	OpensAsForm bool     `json:"opens_as_form"`
 	// Outdated reports that the instructor's fields aren't used, because the template was replaced and lacks some.
 	Outdated bool `json:"outdated,omitempty"`
+
+	sizeSwitch []saved.Value // see findSizeSwitch
 }
 
 // Where a form's fields come from.
@@ -168,6 +170,7 @@ func readForm(raw, prompt []byte, info *workflow.ObjectInfo) (Form, error) {
 	form := Form{Fields: own.fields(g.fields), Outputs: own.outputs, Source: FormSaved, OpensAsForm: own.opensAsForm}
 	if len(form.Fields) == 0 {
 		form.Fields, form.Source = g.derived(), FormDerived
+		form.sizeSwitch = g.findSizeSwitch(form.Fields)
 	}
 	if len(form.Outputs) == 0 {
 		for _, id := range g.outputs {

@@ -42,6 +42,7 @@ func TestRealOfficialFormsHaveNoDeadFieldOrHiddenSample(t *testing.T) {
 		"video_wan_animate2.json":              "Positive prompt, Pose prompt",
 	}
 	checked := 0
+	var resized []string
 	for _, file := range archive.File {
 		flow, _ := fs.ReadFile(archive, file.Name)
 		flow, _ = converter.Repair(flow)
@@ -54,6 +55,13 @@ func TestRealOfficialFormsHaveNoDeadFieldOrHiddenSample(t *testing.T) {
 			t.Fatalf("%s: %v", file.Name, err)
 		}
 		checked++
+		if sized, sizedForm := templates.WithOwnSize(flow, form, info); !slices.Equal(sized, flow) {
+			form = sizedForm
+			if nodes, err = converter.ExactPrompt(sized, info); err != nil {
+				t.Fatalf("%s: %v", file.Name, err)
+			}
+			resized = append(resized, path.Base(file.Name))
+		}
 		name, used := path.Base(file.Name), usedNodes(t, nodes)
 		var prompts []string
 		for _, f := range form.Fields {
@@ -68,6 +76,9 @@ func TestRealOfficialFormsHaveNoDeadFieldOrHiddenSample(t *testing.T) {
 		if got, want := strings.Join(prompts, ", "), wantPrompts[name]; want != "" && got != want {
 			t.Errorf("%s has the prompts %q, want %q", name, got, want)
 		}
+	}
+	if want := []string{"image_qwen_image_2_1_image_edit.json"}; !slices.Equal(resized, want) {
+		t.Errorf("Film turns on a size in %q, want %q", resized, want)
 	}
 	t.Logf("checked %d forms", checked)
 	if checked < 100 {

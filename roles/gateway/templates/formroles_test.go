@@ -231,6 +231,42 @@ func TestFormEditedInAnEarlierReleaseIsUnchanged(t *testing.T) {
 	}
 }
 
+func TestOnlyATemplateThatCombinesImagesGetsItsOwnSize(t *testing.T) {
+	const a, b, both = `1 LoadImage "a"`, `2 LoadImage "b"`, `3 ImageBatch image1<1 image2<2`
+	for _, c := range []struct {
+		name, extra string
+		nodes       []string
+		edited      bool
+		want        bool
+	}{
+		{name: "two images", nodes: []string{a, b, both}, want: true},
+		{name: "one image", nodes: []string{a, `3 LTXVPreprocess image<1`}},
+		{name: "edited form", nodes: []string{a, b, both}, edited: true},
+		{name: "author's form", nodes: []string{a, b, both}, extra: `"linearData":{"inputs":[[1,"image"],[2,"image"]]}`},
+	} {
+		l := newLibrary(t, map[string]string{"shot.json": flowOf(c.extra, append(c.nodes,
+			`4 References ref_image<3`, `5 ToVideo 64 64 1`, `6 ComfySwitchNode false on_true<5 on_false<4`,
+			`8 KSampler 1 "fixed" 8 positive<4 latent_image<6`, `9 SaveImage images<8`))})
+		set, info := l.live.Refresh(), roleInfo(t)
+		if c.edited {
+			set = l.do(&classroom.SetTemplateForm{Name: "shot", Form: classroom.TemplateForm{
+				Version: set.ByName["shot.json"].Version(),
+				Fields:  []classroom.FormField{{Node: "5", Widget: "width", Label: "Width", Purpose: "integer width"}},
+			}})
+		}
+		form, err := set.Form("shot.json", info)
+		if err != nil {
+			t.Fatal(err)
+		}
+		served := set.Served("shot.json", info)
+		flow, form := templates.WithOwnSize(served, form, info)
+		hasHeight := slices.ContainsFunc(form.Fields, func(f templates.Field) bool { return f.Role == templates.RoleHeight })
+		if changed := !slices.Equal(flow, served); changed != c.want || hasHeight != c.want {
+			t.Errorf("%s: the workflow changed: %t, and the form has a height: %t", c.name, changed, hasHeight)
+		}
+	}
+}
+
 func TestReferenceIsNotDescribedLikeAStartImage(t *testing.T) {
 	for node, want := range map[string]string{
 		`7 ToVideo 64 64 49 start_image<1`: "Video from an image",

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
@@ -79,4 +80,48 @@ func sizeRole(p *workflow.SizeProbe, f *Field, value float64) FieldRole {
 		return RoleSeconds
 	}
 	return ""
+}
+
+func (f Field) setsSize() bool {
+	return f.Role == RoleWidth || f.Role == RoleHeight || f.Role == RoleSize
+}
+
+// findSizeSwitch returns the value that gives a workflow a size of its own, if it combines several images and its form has
+// no size. A workflow with one image retouches it, as background removal does, so its result keeps that image's shape.
+func (g *formGraph) findSizeSwitch(shown []Field) []saved.Value {
+	images := slices.DeleteFunc(slices.Clone(shown), func(f Field) bool { return f.Role != RoleImage || f.inactive })
+	if len(images) < 2 || slices.ContainsFunc(shown, Field.setsSize) {
+		return nil
+	}
+	for _, toggle := range g.fields {
+		if toggle.Kind != KindBoolean || g.probes <= 0 {
+			continue
+		}
+		g.probes--
+		flipped := rawjson.Encode(toggle.Value != "true")
+		restore := g.set(toggle, flipped)
+		active := g.Usage(g.outputs...).Nodes
+		restore()
+		switched := slices.DeleteFunc(slices.Clone(g.fields), func(f Field) bool {
+			return f.inactive != slices.ContainsFunc(f.Targets, func(t saved.Target) bool { return active[t.Node] })
+		})
+		if slices.ContainsFunc(switched, Field.setsSize) && !slices.ContainsFunc(switched, func(f Field) bool { return !f.inactive || f.Kind.IsFile() }) {
+			return []saved.Value{{Node: toggle.Node, Widget: toggle.Widget, Value: string(flipped)}}
+		}
+	}
+	return nil
+}
+
+// WithOwnSize returns a template and its form, after turning on a size that the Film page can set. A form that
+// somebody chose is left as it is.
+func WithOwnSize(flow []byte, form Form, info *workflow.ObjectInfo) ([]byte, Form) {
+	if form.Source != FormDerived || form.sizeSwitch == nil {
+		return flow, form
+	}
+	if sized, err := saved.WithValues(flow, info, form.sizeSwitch); err == nil {
+		if form, err := FormOf(sized, info); err == nil {
+			return sized, form
+		}
+	}
+	return flow, form
 }

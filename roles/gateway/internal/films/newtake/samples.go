@@ -9,14 +9,15 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-// withOneShot leaves out a class template's later storyboards, whose samples a shot's prompt wouldn't replace.
+// withOneShot adapts a class template to making one shot of a film. It turns on a size that can follow the film's, and
+// leaves out later storyboards, whose samples a shot's prompt wouldn't replace.
 func withOneShot(flow []byte, form templates.Form, info *workflow.ObjectInfo) ([]byte, templates.Form) {
 	if single := saved.WithOneStoryboard(flow, info); single != nil {
 		if form, err := templates.FormOf(single, info); err == nil {
 			return single, form
 		}
 	}
-	return flow, form
+	return templates.WithOwnSize(flow, form, info)
 }
 
 var laterStoryboard = regexp.MustCompile(`storyboard_[2-9]_`)
