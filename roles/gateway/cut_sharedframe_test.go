@@ -131,6 +131,25 @@ func TestJoinHasNoGapInItsAudio(t *testing.T) {
 	}
 }
 
+func TestJoinAtAnotherFrameRateHasNoGapInItsAudio(t *testing.T) {
+	w := openClass(t)
+	ids := w.chainOfTakes(25, 25, 25)
+	w.saveTrims("Joins", trim{ids[0], 0, 25}, trim{ids[1], 1, 25}, trim{ids[2], 1, 25})
+	w.wantCutTiming(ann, "0-25 at 0+24, 1-25 at 24+23, 1-25 at 47+23")
+	movie := w.renderCut("Joins")
+	silence := longestSilence(t, movie)
+	t.Logf("the longest silence is %.1f ms", silence)
+	if silence >= 10 {
+		t.Errorf("the render is silent for %.1f ms", silence)
+	}
+	if frames := mediatest.Numbers(t, movie); len(frames) != 70 || !slices.Equal(frames[22:25], []int{23, 100, 101}) || frames[69] != 224 {
+		t.Errorf("the render has the frames %v", frames)
+	}
+	if got := exportedRanges(t, w.unzipped(ann, editingZIP)["content.otio"]); len(got) != 2 || got[0] != got[1] || got[1] != "0.084+23 0.084+23 0.042+24" {
+		t.Errorf("the export has the picture and audio %q", got)
+	}
+}
+
 func TestOnlyAnIntactJoinMoves(t *testing.T) {
 	w := openClass(t)
 	ids := w.chainOfTakes(24, 24, 16)
@@ -145,7 +164,7 @@ func TestOnlyAnIntactJoinMoves(t *testing.T) {
 		{"later in point", []trim{{ids[0], 0, 25}, {ids[1], 2, 25}}, "0+25 2+23"},
 		{"frame repeated", []trim{{ids[0], 0, 25}, {ids[1], 0, 25}}, "0+25 0+25"},
 		{"another take before", []trim{{ids[1], 0, 25}, {ids[1], 1, 25}}, "0+25 1+24"},
-		{"another rate", []trim{{ids[1], 0, 25}, {ids[2], 1, 25}}, "0+25 1+36"},
+		{"another rate", []trim{{ids[1], 0, 25}, {ids[2], 1, 25}}, "0+24 0+37"},
 	} {
 		w.saveTrims("Joins", c.trims...)
 		if got := exportedRanges(t, w.unzipped(ann, editingZIP)["content.otio"])[0]; got != c.want {

@@ -64,7 +64,7 @@ test("a clip ends on its last frame, unless it is much faster than the film", ()
   assert.equal(shown([30, 1], 600, { num: 30000, den: 1001 }).at(-1), 599);
 });
 
-test("the later clip plays a join's shared frame, and no other frame moves", () => {
+test("the later clip plays a join's shared frame, and no other clip moves", () => {
   const sources = new Map([
     ["a full", { version_of: "a" }],
     ["b", {}],
@@ -85,7 +85,11 @@ test("the later clip plays a join's shared frame, and no other frame moves", () 
   assert.equal(played({}, { in: 2 }), "0-25 at 0+25, 2-25 at 25+23");
   assert.equal(played({}, { continues: undefined }), "0-25 at 0+25, 1-25 at 25+24");
   assert.equal(played({ id: "a" }), "0-25 at 0+25, 1-25 at 25+24", "after a gap");
-  assert.equal(played({}, { rate: { num: 16, den: 1 } }), "0-25 at 0+25, 1-25 at 25+36");
+  assert.equal(played({}, { rate: { num: 16, den: 1 } }), "0-24 at 0+24, 0-25 at 24+37");
+  assert.equal(played(video(25, 25), video(25, 25, 1)), "0-24 at 0+23, 0-25 at 23+24");
+  assert.equal(played(video(16, 25), video(16, 25, 1)), "0-24 at 0+36, 0-25 at 36+38");
+  assert.equal(played(video(16, 25), video(24, 25, 1)), "0-24 at 0+37, 0-25 at 37+25", "the later clip has only one more frame");
+  assert.equal(played(video(25, 25, 12), video(25, 25, 1)), "12-25 at 0+12, 1-25 at 12+23", "rounding has already ended it early");
 });
 
 test("an out point at the playhead keeps the frame on screen", () => {

@@ -238,7 +238,7 @@ func (t *timeline) place(e *event, c shared.Comment) (m marker, used bool) {
 	}
 	// The position was rounded down to a millisecond. Earlier releases took comments past the last frame.
 	frame := min(int64(float64(c.Millis+1)*e.Rate.Float()/1000), e.Available()-1)
-	if e.EndsEarly && frame == e.Out {
+	if e.EndsEarly > 0 && frame == e.Out {
 		frame--
 	}
 	timing := cut.Timeline{Rate: t.rate}

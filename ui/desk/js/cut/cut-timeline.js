@@ -43,7 +43,7 @@ import { called, renderedFilm } from "../parts/take-names.js";
  * @property {string} [in_use] The ID of the version that cuts show.
  */
 
-/** @typedef {Clip & {start: number, length: number, source?: Source}} Placed In timeline frames. A gap has no source. */
+/** @typedef {Clip & {start: number, length: number, source?: Source, joined?: boolean}} Placed In timeline frames. A gap has no source. */
 /** @typedef {{rate: Rate, frames: number, width: number, height: number, clips: Placed[], finish?: import("./cut-finish.js").PlacedFinish}} Timeline */
 
 /** @typedef {{rate: Rate, width: number, height: number, shape?: string}} Format The server decides it. A cut with a shape follows the film. */
@@ -80,16 +80,18 @@ export function layOut(clips, sources, { rate, width, height } = defaultFormat) 
 /** @type {(timeline: Timeline) => Timeline} Takes a join's shared frame from the later clip, as Timeline.moveJoins does. */
 export function withJoinsMoved(timeline) {
   const clips = timeline.clips.map((clip) => ({ ...clip }));
-  const playsEveryFrame = (/** @type {Placed} */ { source, still, variable, rate }) =>
-    source && !still && !variable && fps(rate) === fps(timeline.rate);
+  const hasEvenFrames = (/** @type {Placed} */ { source, still, variable }) => source && !still && !variable;
   for (const [i, clip] of clips.slice(1).entries()) {
     const previous = clips[i],
       { id, frame } = clip.continues ?? {},
       isContinued = id === (previous.source?.version_of ?? previous.id) && frame === previous.out - 1;
-    if (isContinued && clip.in === 1 && previous.length > 1 && playsEveryFrame(previous) && playsEveryFrame(clip)) {
-      Object.assign(previous, { out: previous.out - 1, length: previous.length - 1 });
-      Object.assign(clip, { in: 0, start: clip.start - 1, length: clip.length + 1 });
-    }
+    if (!isContinued || clip.in !== 1 || !hasEvenFrames(previous) || !hasEvenFrames(clip)) continue;
+    const kept = rescale(previous.out - 1 - previous.in, previous.rate, timeline.rate),
+      longest = Math.ceil((clip.out * timeline.rate.num * clip.rate.den) / (timeline.rate.den * clip.rate.num)),
+      moved = Math.min(previous.length - kept, longest - clip.length);
+    if (kept < 1 || moved < 1) continue;
+    Object.assign(previous, { out: previous.out - 1, length: previous.length - moved });
+    Object.assign(clip, { in: 0, start: clip.start - moved, length: clip.length + moved, joined: true });
   }
   return { ...timeline, clips };
 }

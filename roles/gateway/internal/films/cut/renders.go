@@ -41,8 +41,8 @@ func (s *Service) RecordRender(ctx context.Context, u cluster.User, content clus
 		record.Lengths = append(record.Lengths, t.Clips[i].Length)
 	}
 	for _, i := range t.movedJoins() { // The lengths go with the saved trims.
-		record.Lengths[i-1]++
-		record.Lengths[i]--
+		record.Lengths[i-1] += t.Clips[i-1].EndsEarly
+		record.Lengths[i] -= t.Clips[i-1].EndsEarly
 	}
 	err := s.Film.Documents.Modify(ctx, u, recordPath(content), func() ([]byte, error) { return json.Marshal(record) })
 	needed := map[string]bool{recordPath(content): true}

@@ -3,6 +3,7 @@ package cut
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 )
 
@@ -36,19 +37,21 @@ func (l *library) continuedClips(t *Timeline) (indexes []int) {
 }
 
 // moveJoins takes the frame that each of these clips shares with the previous one from the later clip, because a
-// model's audio can end before its last frame does. No other frame moves, so clips that are resampled stay as they are.
+// model's audio can end before its last frame does. The two clips keep their combined length, so no other clip moves.
 //
 // It is the last step for a timeline that is rendered or exported. Edits, comments and broken joins use the saved trims.
 func (t *Timeline) moveJoins(continued []int) {
-	playsEveryFrame := func(c *Clip) bool {
-		return !c.Gap && !c.Still && !c.Description.Variable && c.Rate.Num*t.Rate.Den == t.Rate.Num*c.Rate.Den
-	}
+	hasEvenFrames := func(c *Clip) bool { return !c.Gap && !c.Still && !c.Description.Variable }
 	for i := 1; i < len(t.Clips); i++ {
 		previous, c := &t.Clips[i-1], &t.Clips[i]
-		if slices.Contains(continued, i) && c.In == 1 && previous.Length > 1 && playsEveryFrame(previous) && playsEveryFrame(c) {
-			previous.Out, previous.Length = previous.Out-1, previous.Length-1
-			c.In, c.Start, c.Length = 0, c.Start-1, c.Length+1
-			previous.EndsEarly = true
+		if !slices.Contains(continued, i) || c.In != 1 || !hasEvenFrames(previous) || !hasEvenFrames(c) {
+			continue
+		}
+		kept := rescale(previous.Out-1-previous.In, previous.Rate, t.Rate)
+		longest := int64(math.Ceil(float64(c.Out*t.Rate.Num*c.Rate.Den) / float64(t.Rate.Den*c.Rate.Num))) // that stays within its out point
+		if moved := min(previous.Length-kept, longest-c.Length); kept > 0 && moved > 0 {
+			previous.Out, previous.Length, previous.EndsEarly = previous.Out-1, previous.Length-moved, moved
+			c.In, c.Start, c.Length = 0, c.Start-moved, c.Length+moved
 		}
 	}
 }
@@ -56,7 +59,7 @@ func (t *Timeline) moveJoins(continued []int) {
 // movedJoins returns the indexes of the clips that moveJoins has lengthened.
 func (t *Timeline) movedJoins() (indexes []int) {
 	for i := 1; i < len(t.Clips); i++ {
-		if t.Clips[i-1].EndsEarly {
+		if t.Clips[i-1].EndsEarly > 0 {
 			indexes = append(indexes, i)
 		}
 	}

@@ -58,10 +58,10 @@ type Clip struct {
 	Start, Length int64 // timeline frames
 	Still         bool  // one image, held for Length
 	Muted         bool
-	Fill          bool // it is cropped slightly, to avoid thin bars
-	Draft         bool // its take is a draft, and no full render is used in its place
-	Gap           bool // the file was deleted, replaced or lost; the clip keeps its length
-	EndsEarly     bool // the next clip shows its saved trim's last frame; see moveJoins
+	Fill          bool  // it is cropped slightly, to avoid thin bars
+	Draft         bool  // its take is a draft, and no full render is used in its place
+	Gap           bool  // the file was deleted, replaced or lost; the clip keeps its length
+	EndsEarly     int64 // timeline frames in which the next clip shows its saved trim's last frame; see moveJoins
 
 	saved      shot
 	origin     origin
