@@ -23,11 +23,14 @@ import { isPending, proxyChanges, proxyStatus, withProxy } from "../player/uploa
  * @property {boolean} [buffered] The browser has downloaded as much of it as it wants.
  * @property {boolean} [reloading] Its file is unavailable, and another attempt is scheduled.
  * @property {number} [time] The position that it was last sent to, unless it has played since.
+ * @property {{time: number, at: number}} [started] Where and when it was told to play, until its delay is measured.
  */
 
 // Seconds before an out point. A browser draws video up to two 60 Hz refreshes ahead of its currentTime.
 const cutEarly = 0.035;
 const maxTimeAge = 0.04; // seconds for which Firefox can report the same currentTime while it plays
+const maxStartDelay = 0.25; // seconds
+const halfRefresh = 0.008; // seconds by which an animation frame is late on average
 const proxyEstimate = 20e6; // bytes
 const maxPendingPreviews = 6;
 
@@ -70,6 +73,9 @@ export class CutVideo {
   #clock;
   /** The playing video's time, and when it was first seen, in milliseconds. */
   #reported = { time: 0, at: 0 };
+  #startDelay = 0; // seconds that the latest clip took to start playing
+  /** @type {Layer | undefined} The next clip, if it was started early to leave no gap in a join's audio. */
+  #early;
 
   /** @param {HTMLElement} stage Its data-frame is the timeline frame, while that is paused and on screen. */
   constructor(stage) {
@@ -116,6 +122,7 @@ export class CutVideo {
   /** @param {import("./cut-timeline.js").Timeline} timeline */
   load(timeline) {
     this.#timeline = withJoinsMoved(timeline);
+    this.#cancelEarlyStart();
     this.#soundtrack.load(timeline.finish?.sound, fps(timeline.rate));
     this.#preloader.retry();
     this.#schedule();
@@ -175,7 +182,15 @@ export class CutVideo {
     this.onpause?.();
   }
 
+  #cancelEarlyStart() {
+    if (!this.#early) return;
+    this.#early.element.pause();
+    this.#early.time = undefined;
+    this.#early = undefined;
+  }
+
   #stop() {
+    this.#cancelEarlyStart();
     for (const { element } of this.#layers.values()) element?.pause();
     this.#clock = undefined;
     this.#schedule();
@@ -219,11 +234,11 @@ export class CutVideo {
     if (ready && this.paused) {
       this.#stage.dataset.frame = String(frame);
       if (layer.medium?.video) repaintLater(layer.medium.video);
-    } else if (ready && !this.#advance(layer, clip, now)) this.#cutTo(next, now);
+    } else if (ready && !this.#advance(layer, clip, next, now)) this.#cutTo(next, now);
   }
 
-  /** @type {(layer: Layer, clip: Placed, now: number) => boolean} Plays a clip on, and reports whether any of it is left. */
-  #advance(layer, clip, now) {
+  /** @type {(layer: Layer, clip: Placed, next: Placed | undefined, now: number) => boolean} Plays a clip, and reports whether any of it is left. */
+  #advance(layer, clip, next, now) {
     const video = layer.medium?.video,
       rate = fps(this.#timeline.rate),
       end = clip.start + clip.length;
@@ -233,19 +248,44 @@ export class CutVideo {
     const time = video.currentTime - startOf(video);
     if (video.paused || time !== this.#reported.time) this.#reported = { time, at: now };
     const age = Math.min(maxTimeAge, (now - this.#reported.at) / 1000);
-    if (video.ended || clip.out / fps(clip.rate) - time < (cutEarly + age) * this.playbackRate) return false;
+    const left = (clip.out / fps(clip.rate) - time) / this.playbackRate - age;
+    if (video.ended || left < (this.#early ? 0 : cutEarly)) return false; // At a join, both clips have the next frame.
     layer.time = undefined;
-    Object.assign(video, { volume: this.#audio.volume, muted: this.#audio.muted || Boolean(clip.muted) });
-    if (video.playbackRate !== this.playbackRate) video.playbackRate = this.playbackRate;
-    if (video.paused) video.play().catch((error) => error.name === "NotAllowedError" && this.#refused());
+    this.#keepPlaying(layer, clip);
+    if (next?.joined && left < this.#startDelay + halfRefresh && layer.medium.isLoaded) this.#startEarly(next);
     const position = clip.start + (time - clip.in / fps(clip.rate)) * rate;
     this.#position = Math.min(end - 1, Math.max(this.#position, position));
     return true;
   }
 
+  /** @type {(layer: Layer, clip: Placed) => void} Also measures the start delay, which depends on the audio device. */
+  #keepPlaying(layer, clip) {
+    const { video } = layer.medium,
+      { time, at } = layer.started ?? {},
+      played = (video.currentTime - time) / this.playbackRate;
+    Object.assign(video, { volume: this.#audio.volume, muted: this.#audio.muted || Boolean(clip.muted) });
+    if (video.playbackRate !== this.playbackRate) video.playbackRate = this.playbackRate;
+    if (video.paused) {
+      layer.started = { time: video.currentTime, at: performance.now() };
+      video.play().catch((error) => error.name === "NotAllowedError" && this.#refused());
+    } else if (played > maxStartDelay) {
+      this.#startDelay = Math.min(maxStartDelay, (performance.now() - at) / 1000 - played);
+      layer.started = undefined;
+    }
+  }
+
+  /** @param {Placed} next Safari may pause one video when another starts, so it waits for the cut. */
+  #startEarly(next) {
+    const layer = this.#layers.get(this.#keyOf(next));
+    if (isWebKit || !layer?.medium?.video || !seek(layer, next, next.in)) return;
+    this.#early = layer;
+    this.#keepPlaying(layer, next);
+  }
+
   /** @type {(next: Placed | undefined, now: number) => void} */
   #cutTo(next, now) {
-    this.#stop();
+    if (!this.#early) this.#stop();
+    this.#early = this.#clock = undefined;
     this.#position = next?.start ?? this.#timeline.frames - 1;
     if (next) {
       this.#update(now);
@@ -315,6 +355,7 @@ export class CutVideo {
 
   /** @type {(key: string, layer: Layer) => void} */
   #remove(key, layer) {
+    if (layer === this.#early) this.#early = undefined;
     this.#layers.delete(key);
     layer.medium?.drop();
     layer.node.remove();
