@@ -33,6 +33,9 @@ func explain(f *jobs.Failure, j *jobs.Job, mayBeCharged bool) explanation {
 
 // describeCause keeps the speaker of a GPU machine's own words, and names the node that it blames only if the job has such a node.
 func describeCause(f *jobs.Failure, j *jobs.Job) explanation {
+	if f == nil && jobview.CancelledByOwner(j) {
+		return explanation{Reason: "You cancelled this job."}
+	}
 	if f == nil && j.State == jobs.Cancelled {
 		reason := j.Reason
 		if reason.Is(jobs.WhyCancelled) && strings.Contains(reason.Say(), "/") { // an account on a machine or the tailnet, which any of the staff may use

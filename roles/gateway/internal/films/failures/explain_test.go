@@ -45,6 +45,13 @@ func TestACancelFromTheCommandLineMayBeAnAssistants(t *testing.T) {
 	}
 }
 
+func TestAnOwnCancelNamesNoUsername(t *testing.T) {
+	job := &jobs.Job{ID: jobs.ID{User: "user001"}, State: jobs.Cancelled, Reason: jobs.Because(jobs.WhyCancelled, "user001")}
+	if got := explain(nil, job, false).Reason; got != "You cancelled this job." {
+		t.Errorf("the participant is told %q", got)
+	}
+}
+
 // The messages are those of ComfyUI's comfy_api_nodes.
 func TestPaidFailuresNameTheirCauseAndNoGPU(t *testing.T) {
 	job := &jobs.Job{APINodes: true, PaidOnly: true, Started: 1, Classes: []string{"Kling"}}
