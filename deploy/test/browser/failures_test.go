@@ -109,6 +109,9 @@ func TestCancelledPromptCanBeEdited(t *testing.T) {
 	wait(p, "[data-job=failed]")
 	clickInView(p, "[data-job=failed] .note")
 	p.When(`document.querySelector("dialog[open]")?.textContent.includes("Fog on the pier")`)
+	if text := p.Text(`document.querySelector("dialog[open]").textContent`); strings.Contains(text, "Filename prefix") {
+		t.Errorf("the details show more than the prompt: %s", text)
+	}
 	look(t, p, "film-cancelled-prompt")
 	closeDialog(t, p)
 	press(p, "Edit and retry")

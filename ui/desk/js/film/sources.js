@@ -110,10 +110,10 @@ export async function readEarlier({ take, job }, isOffered, read = readWorkflow)
   };
 }
 
-/** @type {(job: string) => Promise<any[]>} The text fields of a job that failed or was cancelled. */
+/** @type {(job: string) => Promise<any[]>} The prompts of a job that failed or was cancelled. */
 export async function readTexts(job) {
   const { fields, others } = (await readSource({ job })).response;
-  return [...fields, ...others].filter(({ kind, value }) => kind === "text" && value);
+  return [...fields, ...others].filter(({ role, value }) => ["prompt", "negative_prompt"].includes(role) && value);
 }
 
 /** @type {(failures: any[]) => Promise<string[]>} Returns the IDs of the first failed job, and of those of its batch that only have other seeds. */
