@@ -177,6 +177,21 @@ func TestFullRenderExtractsADeletedLeadInAgain(t *testing.T) {
 	}
 }
 
+func TestRepeatingAJobWithoutItsLeadInNamesAWayOn(t *testing.T) {
+	f := newLTXFilmmaker(t)
+	failed, want := f.queueStart(map[string]any{"take": f.ltx.wanted, "values": f.frameOf(f.ltx.wanted, -1), "continue_motion": true, "new_seeds": true})
+	f.do(&jobs.Cancel{IDs: []jobs.ID{failed.ID}, Reason: jobs.Because(jobs.WhyCancelled, "admin")})
+	draft, _ := f.draftWithoutLeadIn()
+	for _, route := range []string{"failures/" + failed.ID.Prompt + "/retry", "takes/" + draft + "/again"} {
+		if reply := f.post(ann, "/workshop/"+route, `{"anyway":true}`).body; !strings.Contains(reply, "select Edit and retry") {
+			t.Errorf("%s answers %s", route, reply)
+		}
+	}
+	if _, got := f.queueStart(map[string]any{"job": failed.ID.Prompt}); got != want {
+		t.Errorf("Edit and retry has %+v, want %+v", got, want)
+	}
+}
+
 func TestContinuingADeletedTakeSaysWhatIsGone(t *testing.T) {
 	f := newLTXFilmmaker(t)
 	draft, start := f.draftWithoutLeadIn()

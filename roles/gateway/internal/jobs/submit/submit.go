@@ -164,7 +164,7 @@ func (s *Service) Prepare(ctx context.Context, r Request) (*Job, error) {
 	if err := s.Authorise(ctx, r); err != nil {
 		return nil, err
 	}
-	w, err := s.validate(r.User, r.Prompt)
+	w, err := s.validate(r.Caller, r.User, r.Prompt)
 	if err != nil {
 		return nil, err
 	}

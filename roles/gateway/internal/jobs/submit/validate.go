@@ -23,7 +23,7 @@ type checked struct {
 }
 
 // validate refuses a prompt that ComfyUI would reject or that uses other people's files, and a user with no room for results.
-func (s *Service) validate(user cluster.User, req *comfy.PromptRequest) (checked, error) {
+func (s *Service) validate(caller Caller, user cluster.User, req *comfy.PromptRequest) (checked, error) {
 	doc := s.Known.Doc()
 	info := doc.Info
 	graph, err := workflow.ParseGraph(req.Prompt)
@@ -32,6 +32,9 @@ func (s *Service) validate(user cluster.User, req *comfy.PromptRequest) (checked
 	}
 	if LacksLatents(s.Media, user, graph) {
 		return checked{}, errNoLatents
+	}
+	if (caller == Rerun || caller == StaffRerun) && s.lacksLeadIn(user, graph) { // Film's other actions extract it again.
+		return checked{}, errNoLeadIn
 	}
 	if info != nil { // a refusal shows what can be chosen
 		if info, err = s.Known.Offered(user).Apply(info, graph.Classes()); err != nil {
