@@ -29,6 +29,9 @@ type Put struct {
 	Workflow bool         `cbor:"7,keyasint,omitempty"`
 
 	AllowUncleaned bool `cbor:"8,keyasint,omitempty"` // since level 13
+
+	// ID is for undoing a delete: a new share gets it, if it has been issued and is free. Since level 19.
+	ID int64 `cbor:"9,keyasint,omitempty"`
 }
 
 // Withdraw empties a share's audience. By is its owner, or staff who can see it.
@@ -103,8 +106,13 @@ func (c *Put) plan(t *Table, env Env) (func() any, error) {
 	}
 	return func() any {
 		if row == nil {
-			t.rows.Shares = append(t.rows.Shares, Share{ID: t.nextID(), Owner: c.Owner, File: c.File})
-			row = &t.rows.Shares[len(t.rows.Shares)-1]
+			id := c.ID
+			i, taken := t.search(id)
+			if taken || id <= 0 || id > t.rows.LastID {
+				id, i = t.nextID(), len(t.rows.Shares)
+			}
+			t.rows.Shares = slices.Insert(t.rows.Shares, i, Share{ID: id, Owner: c.Owner, File: c.File})
+			row = &t.rows.Shares[i]
 		}
 		if row.To.Empty() {
 			row.At = env.Now

@@ -91,6 +91,20 @@ func (f *fixture) sees(id int64, viewer sharing.Person, want string) {
 	}
 }
 
+func TestAShareOnlyGetsAnEarlierIDThatIsFree(t *testing.T) {
+	f := newFixture(t)
+	first, second := f.want("", f.put("a", class)), f.want("", f.put("b", class))
+	f.want("", &sharing.Withdraw{Share: first, By: ann})
+	for i, tc := range []struct{ asked, want int64 }{{first, first}, {second, 3}, {99, 4}, {-1, 5}} {
+		put := f.put(fmt.Sprint(i), class)
+		put.ID = tc.asked
+		if got := f.want("", put); got != tc.want {
+			t.Errorf("asking for ID %d gives %d, want %d", tc.asked, got, tc.want)
+		}
+		f.sees(tc.want, bob, "")
+	}
+}
+
 func TestWiderSharingDoesNotRevealEarlierComments(t *testing.T) {
 	f := newFixture(t)
 	id := f.want("", f.put("a", sharing.Audience{People: []cluster.User{"bob"}}))

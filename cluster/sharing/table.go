@@ -71,7 +71,7 @@ func (a Audience) without(u cluster.User) Audience {
 // Share is a take that its owner has shared. A withdrawn share has an empty audience, and is only kept
 // for its comments.
 type Share struct {
-	ID       int64        `cbor:"1,keyasint"` // never reused
+	ID       int64        `cbor:"1,keyasint"` // never given to another take
 	Owner    cluster.User `cbor:"2,keyasint"`
 	Take     string       `cbor:"3,keyasint"` // its ID on the owner's Film page
 	File     files.Picked `cbor:"4,keyasint"` // the first frame of an image sequence
@@ -185,8 +185,12 @@ func (t *Table) Playlist() []int64 { return slices.Clone(t.rows.Playlist) }
 // ErrNotShared is the same for a take that is private, withdrawn or deleted, or that never existed.
 var ErrNotShared = cluster.Errorf(cluster.NotFound, "This take isn't shared with you. Its owner may have withdrawn it.")
 
+func (t *Table) search(id int64) (int, bool) {
+	return slices.BinarySearchFunc(t.rows.Shares, id, func(s Share, id int64) int { return cmp.Compare(s.ID, id) })
+}
+
 func (t *Table) find(id int64, viewer Person) (*Share, error) {
-	i, ok := slices.BinarySearchFunc(t.rows.Shares, id, func(s Share, id int64) int { return cmp.Compare(s.ID, id) })
+	i, ok := t.search(id)
 	if !ok || !t.rows.Shares[i].visibleTo(viewer) {
 		return nil, ErrNotShared
 	}

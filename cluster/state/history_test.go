@@ -473,6 +473,10 @@ func history(level uint32) (all []cluster.Command) {
 		Revision: 1, Began: 3, Runs: []operations.Run{{Template: "t", Result: operations.Failed, OutOfMemory: true}},
 		Proofs: []operations.Proof{{Template: "t", Result: operations.Failed, OutOfMemory: true}},
 	}})
+
+	// A share that is made again gets its earlier ID.
+	restored := &sharing.Put{Owner: "bob", Take: "t", File: files.Picked{Place: files.PlaceOf(files.Output, "full.mp4"), Ref: ref}, Title: "Rain", To: sharing.Audience{Class: true}, ID: 1}
+	do(restored, &sharing.Withdraw{Share: 1, By: staff})
 	return all
 }
 

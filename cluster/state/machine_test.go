@@ -182,6 +182,18 @@ func TestReleasedCommandsStillApply(t *testing.T) {
 	}
 }
 
+func TestARestoredSharesIDWaitsForItsLevel(t *testing.T) {
+	for level, want := range map[uint32]int64{18: 0, 19: 7} {
+		m := state.New(quiet())
+		if _, err := apply(t, m, &state.SetLevel{Level: level}, ""); err != nil {
+			t.Fatal(err)
+		}
+		if got := m.Fit(&sharing.Put{ID: 7}).(*sharing.Put).ID; got != want {
+			t.Errorf("level %d: got ID %d, want %d", level, got, want)
+		}
+	}
+}
+
 // TestStateHoldsNoFloats walks every type that is stored: arm64 and amd64 round
 // floats differently, and a time.Time carries a place and a clock reading.
 func TestStateHoldsNoFloats(t *testing.T) {

@@ -40,7 +40,7 @@ import (
 //	16 one deployment for each container; when the renting settings changed; forks and recovered work; flat rehearsal results
 //	17 one job's takes are numbered by Save node; a rehearsal's draft; a full render can wait for the shot that it continues; overriding a low balance; a rental check's retries; machines for paid services; rewinding table time; a stopped machine keeps its pause
 //	18 a finished job says whether its result came from the cache; overriding a low balance for a night; a full render can be a version of its draft; who removed a share or a comment
-//	19 a rehearsal records that a template ran out of memory; a job that is cancelled while it waits keeps its request
+//	19 a rehearsal records that a template ran out of memory; a job that is cancelled while it waits keeps its request; a restored share keeps its ID
 const baseLevel = 19
 
 // ConditionalWritesLevel is the level from which every server checks files.PutDoc's IfRevision.
@@ -194,7 +194,7 @@ func rows() []command {
 		row[takes.MoveTakes](13, planTakes, Core),
 		row[takes.SetVersion](18, planTakes, Core),
 
-		row[sharing.Put](11, planSharing, Core, below(13, withoutUncleaned)),
+		row[sharing.Put](11, planSharing, Core, below(13, withoutUncleaned), below(19, withoutShareID)),
 		row[sharing.Withdraw](11, planSharing, Core, audited(func(_ *Machine, c *sharing.Withdraw) note { return names().with(c.Share) }, "withdrew shared take %d")),
 		row[sharing.SetPlaylist](11, planSharing, Instructor),
 		row[sharing.AddComment](11, planSharing, Core),

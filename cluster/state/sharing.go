@@ -20,3 +20,9 @@ func planSharing(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) 
 	mutate, err := m.sharing.Plan(cmd, sharing.Env{Files: m.files, People: m.people, Now: m.now, RecordRemovals: m.level >= removalsLevel})
 	return m.moves("sharing", ch, mutate, err)
 }
+
+func withoutShareID(c *sharing.Put) cluster.Command {
+	older := *c
+	older.ID = 0
+	return &older
+}

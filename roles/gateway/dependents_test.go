@@ -267,6 +267,17 @@ func TestMyFilesCancelsOnlyTheRenderOfTheDraftThatItDeletes(t *testing.T) {
 	f.wantWork(jobs.State(dailies.Waiting))
 }
 
+func TestUndoKeepsTheIDOfAShareWithoutComments(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	first, second := f.newShot(nil).wanted, f.newShot(nil).wanted
+	share := f.share(ann, first, `{"class":true}`)
+	f.share(ann, second, `{"class":true}`)
+	f.send("takes/remove", withDependents(first))
+	f.get(bob, "/workshop/shared/"+share.ID+"/comments").want(t, 404)
+	f.send("takes/restore", withDependents(first))
+	f.get(bob, "/workshop/shared/"+share.ID+"/comments").want(t, 200)
+}
+
 func TestLateUndoSaysWhatItLeftOut(t *testing.T) {
 	f, draft, _ := withQueuedRender(t)
 	f.send("takes/remove", map[string]any{"ids": []string{draft}}) // The gateway remembers nothing, as after a restart.

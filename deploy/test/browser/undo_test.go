@@ -169,13 +169,10 @@ func (w *undoWorkspace) describe() string {
 			for _, name := range names {
 				line += fmt.Sprint(" ", item[name])
 			}
-			if item["comments"] == 1.0 { // Only a share with comments keeps its ID.
-				line += fmt.Sprint(" ", item["id"])
-			}
 			lines = append(lines, line)
 		}
 	}
-	list("shared", "mine", "share", "take", "title", "to", "workflow", "comments")
+	list("shared", "mine", "share", "id", "take", "title", "to", "workflow", "comments")
 	list("queue", "jobs", "job", "workflow_id", "title", "final_of")
 	list("dailies", "dailies", "tonight", "id", "draft", "state")
 	slices.Sort(lines)

@@ -224,7 +224,7 @@ func (s *Service) bringBack(c *web.Call, it item) error {
 	switch share, j, row := it.share, it.job, it.render; {
 	case share != nil:
 		return s.commit(c, 0, &sharing.Put{
-			Owner: c.User, Take: share.Take, File: share.File, Frames: share.Frames,
+			ID: share.ID, Owner: c.User, Take: share.Take, File: share.File, Frames: share.Frames,
 			Title: share.Title, To: share.To, Workflow: share.Workflow, AllowUncleaned: share.AllowUncleaned,
 		})
 	case row != nil && !s.escaped(row.Last()):
