@@ -119,7 +119,7 @@ func (g *core) buildStorage() {
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Runner: g.converter, TempDir: cfg.UploadDir, Logger: g.log, Now: cfg.Now,
-		Starred: retention{g.filmStore, cfg, g.life}.exempts, InCut: cut.Usage{Films: g.filmStore}.Contains,
+		Starred: retention{g.filmStore, cfg, g.life}.exempts, InCut: cut.Usage{Films: g.filmStore}.Contains, FileID: takes.SourceID,
 		Labels: func(c *web.Call) map[files.Place]string { return g.takes.Labels(c) }, // g.takes is built later
 	})
 	g.models = &ownmodels.Desk{

@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -265,6 +266,40 @@ func TestMyFilesCancelsOnlyTheRenderOfTheDraftThatItDeletes(t *testing.T) {
 	file := f.files[draft]
 	f.post(ann, "/workshop/files", "file="+file.sum+"|output||"+file.name).want(t, 303)
 	f.wantWork(jobs.State(dailies.Waiting))
+}
+
+// listedID returns the ID that My files asks about before it deletes a file.
+func (f *filmmaker) listedID(name string) string {
+	f.t.Helper()
+	page := f.get(ann, "/workshop/files").want(f.t, 200).body
+	match := regexp.MustCompile(regexp.QuoteMeta(name) + `" data-id="(\w+)"`).FindStringSubmatch(page)
+	if match == nil {
+		f.t.Fatalf("My files has no ID for %s: %s", name, page)
+	}
+	return match[1]
+}
+
+func TestMyFilesLearnsWhatDependsOnAnUpload(t *testing.T) {
+	f := newLTXFilmmaker(t)
+	job, start := f.queueStart(map[string]any{"take": f.ltx.wanted, "values": f.frameOf(f.ltx.wanted, -1)})
+	f.finish(job.ID.Prompt)
+	f.send("film/references", map[string]any{"value": start.Image, "name": "Pier"})
+	id := f.listedID(start.Image)
+	f.send("cut/add", map[string]any{"ids": []string{id}})
+	f.wantDependents("takes="+id, `{"cuts":[{"film":"first","title":""}],"references":["Pier"],"takes":1,`)
+}
+
+func TestOnlyATakesLastVersionLeavesAGap(t *testing.T) {
+	f, draft, _ := withQueuedRender(t)
+	f.saveCut(ann, f.readCut(ann)).want(t, 200)
+	f.wantDependents("takes="+f.listedID(f.files[draft].name), `"jobs":1`)
+	f.runAll()
+	full := f.chosen[0].wanted
+	f.wantDependents("takes="+draft, `{"takes":0`)
+	f.wantDependents("takes="+full, `{"takes":0`)
+	f.wantDependents("takes="+draft+","+full, `{"cuts":`)
+	f.post(ann, "/workshop/files", "file="+f.files[draft].sum+"|output||"+f.files[draft].name).want(t, 303)
+	f.wantDependents("takes="+full, `{"cuts":`)
 }
 
 func TestUndoKeepsTheIDOfAShareWithoutComments(t *testing.T) {

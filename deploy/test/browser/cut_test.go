@@ -247,7 +247,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	p.WaitText("Result, in your cut")
 	p.ClickOn("#all", 1)
 	p.Click("^Delete 2 files$")
-	p.WaitText("This includes footage in your cut")
+	p.WaitText("One or more of these files are in your cut")
 	board := instructor(t, a)
 	showPage(board, "storage")
 	openFold(board, "Usage by person")

@@ -29,8 +29,8 @@ const maxListed = 200
 
 // myFile is one line of a person's page of files.
 type myFile struct {
-	Value, Name, Kind, Size, Day, Link, Take string
-	InCut                                    bool
+	ID, Value, Name, Kind, Size, Day, Link, Take string
+	InCut                                        bool
 }
 
 //go:embed myfiles.html
@@ -54,19 +54,19 @@ func (m *Store) FilesPage(c *web.Call) {
 	}
 	var rows []myFile
 	for _, f := range all[:min(len(all), maxListed)] {
-		kind := "Upload"
+		id, kind := m.cfg.FileID(&f), "Upload"
 		switch {
 		case f.Place.Area != files.Input:
 			kind = "Result"
 		case m.isLeadIn(c.User, &f):
-			kind = "Working file of a continued shot"
+			id, kind = "", "Working file of a continued shot" // Variations extract it again.
 		}
 		name := f.Place.Name
 		if f.Place.Subfolder != "" {
 			name = f.Place.Subfolder + "/" + name
 		}
 		link := url.Values{"filename": {f.Place.Name}, "subfolder": {f.Place.Subfolder}, "type": {string(f.Place.Area)}}
-		rows = append(rows, myFile{valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), c.TimeZone.Day(time.UnixMilli(f.Created)), "/" + string(c.User) + "/view?" + link.Encode(), labels[f.Place], inCut(&f)})
+		rows = append(rows, myFile{id, valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), c.TimeZone.Day(time.UnixMilli(f.Created)), "/" + string(c.User) + "/view?" + link.Encode(), labels[f.Place], inCut(&f)})
 	}
 	bound := ""
 	if m.cfg.Bound != nil {

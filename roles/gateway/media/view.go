@@ -54,6 +54,8 @@ type Config struct {
 	UploadProxy func(*web.Call, files.File)
 	// Labels names the take that each of the caller's results belongs to. Nil: none
 	Labels func(*web.Call) map[files.Place]string
+	// FileID returns a file's ID for GET /workshop/dependents. FilesPage requires it.
+	FileID func(*files.File) string
 	// InCut returns a test for the files in a user's cut. Nil: none
 	InCut   func(context.Context, cluster.User) func(*files.File) bool
 	Runner  *ffmpeg.Runner // for ffprobe. Nil: one with its own limits

@@ -1,6 +1,8 @@
 // My files. The server renders the list as a plain form; this adds the navigation, Select all and a confirmation.
 import { dialog, el } from "../parts/dom.js";
+import { warningsOf } from "../parts/film-list.js";
 import { frame } from "../parts/frame.js";
+import { filmID, get } from "../parts/gate.js";
 import { count } from "../parts/words.js";
 
 /** The dialog helper has no types, and most of its options may be left out. */
@@ -11,6 +13,7 @@ function enhance(form) {
   const [all, ...boxes] = form.querySelectorAll("input");
   const remove = /** @type {HTMLButtonElement} */ (form.querySelector("button"));
   const selected = () => boxes.filter((box) => box.checked).length;
+  const selectedIDs = () => boxes.flatMap((box) => (box.checked && box.dataset.id) || []).join();
   const update = () => {
     const n = selected();
     all.checked = n === boxes.length;
@@ -23,8 +26,12 @@ function enhance(form) {
   });
   form.addEventListener("change", update);
   addEventListener("pageshow", update); // Back restores the selection
-  form.addEventListener("submit", (e) => {
+  form.addEventListener("submit", async (e) => {
     e.preventDefault();
+    const ids = selectedIDs(),
+      found = ids && (await get(`dependents?takes=${ids}`).catch(() => null));
+    if (!selected() || ids !== selectedIDs() || document.querySelector("dialog.dialog[open]")) return; // changed or pressed again meanwhile
+    const warnings = ids ? warningsOf(found, "file", selected() === 1, filmID() || "first") : [];
     openDialog({
       title: `Delete ${count(selected(), "file")}?`,
       yes: "Delete permanently",
@@ -32,7 +39,7 @@ function enhance(form) {
       do: () => form.submit(),
       body: [
         el("p", "This can't be undone. Deleted results also disappear from Film, even if they're starred or shared."),
-        form.querySelector("[data-in-cut]:checked") && el("p", "This includes footage in your cut, which will be left with a gap."),
+        ...warnings.map((warning) => el("p", warning)),
       ],
     });
   });

@@ -27,6 +27,33 @@ const deletedKey = "workshop.filmUndo"; // carries Undo to the page that opens n
 /** @type {(film: {title?: string}) => string} */
 export const filmName = ({ title }) => title || "Untitled film";
 
+/**
+ * Says what deleting one or several takes or files would affect.
+ * @param {Dependents | null} found It is null if the server couldn't be asked.
+ * @param {"take" | "file"} noun
+ * @param {boolean} isOne
+ * @param {string} film The ID of the film whose cut needs no name.
+ * @returns {string[]}
+ */
+export function warningsOf(found, noun, isOne, film) {
+  if (!found) return ["This may be in your cut or used elsewhere, which can't be checked right now."];
+  const { cuts = [], references = [], takes, shares, jobs, paid, overnight, held } = found,
+    subject = isOne ? `This ${noun} is` : `One or more of these ${noun}s are`,
+    object = isOne ? `this ${noun}` : `these ${noun}s`,
+    cutName = (/** @type {Dependents["cuts"][0]} */ cut) =>
+      cut.film === film && !cut.deleted ? "your cut" : `the cut of ${cut.deleted ? "your deleted film " : ""}${filmName(cut)}`;
+  return [
+    ...cuts.map((cut) => `${subject} in ${cutName(cut)}, which will be left with a gap.`),
+    ...references.map((name) => `The reference ${name} will be removed.`),
+    takes &&
+      `You won't be able to make variations of ${count(takes, noun === "take" ? "other take" : "take")} made from ${isOne ? "it" : "them"}.`,
+    shares && `${subject} shared, and will be withdrawn.`,
+    jobs + overnight && `${count(jobs + overnight, "full render")} will be cancelled.`,
+    held && `${count(held, "full render")} will be put on hold, because later shots continue from ${object}.`,
+    paid && noun === "take" && "Undo won't queue paid jobs again.",
+  ].filter(Boolean);
+}
+
 /** @type {(id: string) => void} */
 const open = (id) => location.assign(withFilm(location.pathname, id));
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 )
 
 // snapshot is a timeline that later edits of its film don't affect.
@@ -25,7 +26,7 @@ type snapshot struct {
 func (t *Timeline) Snapshot() ([]byte, error) {
 	names := map[string]string{}
 	for _, c := range t.Inputs() {
-		names[sourceID(&c.File)] = c.Label()
+		names[takes.SourceID(&c.File)] = c.Label()
 	}
 	return json.Marshal(snapshot{*documentOf(t), t.Outline, format{Rate: t.Rate, Width: t.Width, Height: t.Height}, names, t.movedJoins()})
 }
@@ -54,7 +55,7 @@ func (s *Service) FromSnapshot(ctx context.Context, u cluster.User, filmID strin
 		t.Binned(u, func(f *files.File) { own = append(own, *f) })
 	})
 	for _, f := range own {
-		if id := sourceID(&f); saved.Names[id] != "" {
+		if id := takes.SourceID(&f); saved.Names[id] != "" {
 			lib.sources[id] = &source{id: id, name: oneLine(saved.Names[id]), file: media.WithoutLostProxies(s.Blobs, f)}
 		}
 	}
@@ -72,7 +73,7 @@ func (s *Service) FromSnapshot(ctx context.Context, u cluster.User, filmID strin
 	}
 	err = cmp.Or(err, t.checkReadable())
 	for _, c := range t.Inputs() {
-		delete(saved.Names, sourceID(&c.File))
+		delete(saved.Names, takes.SourceID(&c.File))
 	}
 	for _, name := range saved.Names {
 		err = cmp.Or[error](err, cluster.Errorf(cluster.NotFound, "%s was deleted or replaced.", oneLine(name)))

@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/sharing"
+	rows "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
@@ -79,8 +81,10 @@ func (s *Service) ofTakes(c *web.Call, ids []string) (found []item) {
 	}
 	s.Shares.Sharing(func(t *sharing.Table, _ *files.Table) {
 		for _, share := range t.Shares(sharing.Participant(c.User)) {
-			if share.Owner == c.User && !share.To.Empty() && slices.Contains(ids, share.Take) {
-				found = append(found, item{owner: share.Take, share: &share})
+			file := takes.FileID(&files.File{Place: share.File.Place, Ref: share.File.Ref}) // My files lists a sequence's frames.
+			at := slices.IndexFunc(ids, func(id string) bool { return id == share.Take || id == file })
+			if share.Owner == c.User && !share.To.Empty() && at >= 0 {
+				found = append(found, item{owner: ids[at], share: &share})
 			}
 		}
 	})
@@ -185,19 +189,35 @@ func (s *Service) reportFilm(c *web.Call) (out report, _ error) {
 	return out, err
 }
 
+// gaps returns the IDs that a cut can't play once these are deleted. A draft's ID stands for all of its versions.
+func (s *Service) gaps(u cluster.User, ids []string) []string {
+	gone, kept := slices.Clone(ids), map[string]bool{}
+	s.Tables.Takes(func(tt *rows.Table, ft *files.Table) {
+		for id, t := range takes.DraftsAndRenders(tt, ft, u, func(cluster.Ref) bool { return false }) {
+			if slices.Contains(ids, id) {
+				gone = append(gone, t.Versions.Draft)
+			} else {
+				kept[t.Versions.Draft] = true
+			}
+		}
+	})
+	return slices.DeleteFunc(gone, func(id string) bool { return kept[id] })
+}
+
 func (s *Service) reportTakes(c *web.Call, ids []string) (out report, _ error) {
 	films, err := s.Film.ListWithDeleted(c, c.User)
 	if err != nil {
 		return out, err
 	}
+	gaps := s.gaps(c.User, ids)
 	for _, f := range films {
-		if slices.ContainsFunc(cut.SavedIDs(f), func(id string) bool { return slices.Contains(ids, id) }) {
+		if slices.ContainsFunc(cut.SavedIDs(f), func(id string) bool { return slices.Contains(gaps, id) }) {
 			out.Cuts = append(out.Cuts, cutUse{f.ID, f.Title, f.Deleted != 0})
 		}
 	}
 	references, err := s.Film.References(c, c.User)
 	for _, r := range references {
-		if slices.Contains(ids, takes.FileID(&files.File{Place: files.PlaceOfValue(r.Value), Ref: r.Content})) {
+		if slices.Contains(ids, takes.SourceID(&files.File{Place: files.PlaceOfValue(r.Value), Ref: r.Content})) {
 			out.References = append(out.References, r.Name)
 		}
 	}
