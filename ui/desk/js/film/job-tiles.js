@@ -25,6 +25,8 @@ import { load, refresh, state } from "./state.js";
 /** @type {Map<string, {progress?: Progress, preview?: string}>} By prompt ID. A message can arrive before the page knows that its job is running. */
 const live = new Map();
 const maxTracked = 20;
+/** @type {Set<string>} The jobs that this page has retried, which Undo must not queue again. */
+const retried = new Set();
 
 /** @param {string} id */
 function liveData(id) {
@@ -109,7 +111,7 @@ async function cancel(jobs, message, canUndo = true) {
   toast(message, () =>
     act(
       (async () => {
-        for (const { prompt, extra_data: extra } of cancelled.map((job) => job.workflow))
+        for (const { prompt, extra_data: extra } of cancelled.filter(({ id }) => !retried.has(id)).map((job) => job.workflow))
           await post("../prompt", { prompt, extra_data: extra, client_id: extra?.client_id });
       })(),
     ),
@@ -254,7 +256,11 @@ function failed(job, failures, title, bar) {
     const sources = ids.map((one) => ({ job: one }));
     if (paid && !(await confirmPrice(sources, ids.length > 1 ? `Retry all ${ids.length}` : "Retry", reason))) return;
     if (keyRejected && !(await (await loadKeyDialog()).replaceRejectedKey(at))) return;
-    for (const one of ids) await send(`failures/${encodeURIComponent(one)}/retry`, {}, () => toast(`Queued ${title} again.`));
+    for (const one of ids)
+      await send(`failures/${encodeURIComponent(one)}/retry`, {}, () => {
+        retried.add(one);
+        toast(`Queued ${title} again.`);
+      });
   };
   /** @type {[string, () => unknown][]} */
   const forAll = [

@@ -137,8 +137,9 @@ async function start() {
 main.classList.add("film");
 frame("Film");
 const started = start();
-onWorkChange(["takes", "films", "uploads", "failures", "queue"], (topics) =>
-  started.then(topics.every((topic) => topic === "queue") ? refreshQueue : refresh),
+onWorkChange(
+  ["takes", "films", "uploads", "failures", "queue"],
+  (topics) => started.then(topics.every((topic) => topic === "queue") && !state.showsCancelled ? refreshQueue : refresh), // Undo unlists a cancelled job.
 );
 onWorkChange(["shares"], () => started.then(readShares));
 listen(
