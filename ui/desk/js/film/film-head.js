@@ -155,7 +155,7 @@ export class FilmHead {
           title: shot.title,
           take: take?.id,
           poster: take?.poster,
-          failed: shot.failures.length > 0,
+          failed: shot.failures.some((failure) => !failure.cancelled),
           running: shot.jobs.find((job) => job.state === "running")?.prompt_id,
         };
       }),
