@@ -118,13 +118,23 @@ func (e *editor) setControl(c Control, text string) error {
 	if value == nil || text != rawjson.Scalar(value) {
 		stepped := c.node < len(e.doc.Nodes) && e.subgraphs[n.Type] == nil
 		var problem string
-		if value, problem = encodeValue(e.spec(c.Targets[0]), text, stepped); problem != "" {
+		if value, problem = encodeValue(e.controlSpec(c), text, stepped); problem != "" {
 			return cluster.Errorf(cluster.Invalid, "%.60q %s.", cmp.Or(c.Label, c.Widget), problem)
 		}
 	} else if e.changed[n] == nil {
 		return nil
 	}
 	return e.set(n, c.Widget, value)
+}
+
+// controlSpec returns the definition of a control's first target that has a widget. A switch's input has none.
+func (e *editor) controlSpec(c Control) workflow.InputSpec {
+	for _, t := range c.Targets {
+		if spec := e.spec(t); optionsOf(spec).hasWidget() {
+			return spec
+		}
+	}
+	return e.spec(c.Targets[0])
 }
 
 // spec returns the definition of a target. That of a nested input depends on the node's other values.

@@ -71,6 +71,9 @@ func TestRealOfficialFormsHaveNoDeadFieldOrHiddenSample(t *testing.T) {
 			}
 			if f.Role == templates.RolePrompt {
 				prompts = append(prompts, f.Label)
+				if _, err := converter.WithValues(flow, info, []converter.Value{{Node: f.Node, Widget: f.Widget, Value: "A pier"}}); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
 			}
 		}
 		if got, want := strings.Join(prompts, ", "), wantPrompts[name]; want != "" && got != want {
