@@ -26,6 +26,7 @@ func TestUndoAndRetryQueueACancelledJobOnce(t *testing.T) {
 	cancel()
 	press(p, "Retry Fog on the pier")
 	p.WaitText("Queued Fog on the pier again.")
+	becomes(t, p, `String(JSON.parse(localStorage["workshop.retried"]).length)`, "1") // Other tabs' Undo reads it.
 	becomes(t, p, tiles, "waiting")
 	const countSubmissions = `((send, n = 0) => {
 		window.fetch = (to, ...more) => ((n += String(to).includes("/prompt")), send(to, ...more));

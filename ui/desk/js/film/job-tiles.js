@@ -1,7 +1,7 @@
 // The tiles of waiting, running and failed jobs.
 import { confirmPrice } from "../form/estimate.js";
 import { setting } from "../player/differ.js";
-import { act, button, dialog, el, toast } from "../parts/dom.js";
+import { act, button, dialog, el, store, toast } from "../parts/dom.js";
 import { get, post, unreachable } from "../parts/gate.js";
 import { saveEdit } from "../parts/pending-edits.js";
 import { called } from "../parts/take-names.js";
@@ -25,8 +25,9 @@ import { load, refresh, state } from "./state.js";
 /** @type {Map<string, {progress?: Progress, preview?: string}>} By prompt ID. A message can arrive before the page knows that its job is running. */
 const live = new Map();
 const maxTracked = 20;
-/** @type {Set<string>} The jobs that this page has retried, which Undo must not queue again. */
-const retried = new Set();
+const maxRetried = 100;
+/** @type {() => string[]} The IDs of the jobs that any tab has retried, which Undo must not queue again. */
+const retried = () => store.get("retried", []);
 
 /** @param {string} id */
 function liveData(id) {
@@ -111,7 +112,7 @@ async function cancel(jobs, message, canUndo = true) {
   toast(message, () =>
     act(
       (async () => {
-        for (const { prompt, extra_data: extra } of cancelled.filter(({ id }) => !retried.has(id)).map((job) => job.workflow))
+        for (const { prompt, extra_data: extra } of cancelled.filter(({ id }) => !retried().includes(id)).map((job) => job.workflow))
           await post("../prompt", { prompt, extra_data: extra, client_id: extra?.client_id });
       })(),
     ),
@@ -258,7 +259,7 @@ function failed(job, failures, title, bar) {
     if (keyRejected && !(await (await loadKeyDialog()).replaceRejectedKey(at))) return;
     for (const one of ids)
       await send(`failures/${encodeURIComponent(one)}/retry`, {}, () => {
-        retried.add(one);
+        store.set("retried", [...retried(), one].slice(-maxRetried));
         toast(`Queued ${title} again.`);
       });
   };
